@@ -15,7 +15,7 @@ WHICH := $${SNAPSHOT:+--snapshot="$$SNAPSHOT"} $${FILE:+--file="$$FILE"}
 LONG := $(if $(ALL),-m '')
 AGREED := $(if $(filter 1 yes,$(YES)),--yes)
 
-.PHONY: help run up preview output rotate status tour down destroy snapshot snapshots export restore replace-member render sbom pulumi-cli lint unit members test e2e model chaos bench soak promtool golden graph pictures dashboard etcd outdated upgrade requirements
+.PHONY: help run up preview output rotate status tour down destroy snapshot snapshots export restore replace-member move-member render sbom pulumi-cli lint unit members test e2e model chaos bench soak promtool golden graph pictures dashboard etcd outdated upgrade requirements
 
 help: ## show this list
 	@grep -E '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
@@ -59,6 +59,9 @@ restore: .venv/installed ## restore the data from SNAPSHOT=latest or NAME, from 
 replace-member: .venv/installed ## replace member N=..., whose node is permanently lost (asks first; YES=1 skips the question)
 	@$(PYTHON) -m ops.replace_member $(WHERE) --member="$${N:?say which: N=...}" $(AGREED)
 
+move-member: .venv/installed ## move member N=... to the best zone and node, while clients count (asks first; YES=1 skips the question)
+	@$(PYTHON) -m ops.move_member $(WHERE) --member="$${N:?say which: N=...}" $(AGREED)
+
 render: .venv/installed ## write the manifests as YAML, to deploy them without Pulumi (FILE=... or DIR=...)
 	@$(PYTHON) -m ops.render $${STACK:+--stack="$$STACK"} $${FILE:+--file="$$FILE"} $${DIR:+--dir="$$DIR"}
 
@@ -89,7 +92,7 @@ model: .venv/installed ## try the protocol and the controller in 300,000 random 
 	@$(call TRY,tests.app.counter.protocol.explore)
 	@$(call TRY,tests.app.controller.explore)
 
-chaos: .venv/installed ## inject faults, and check that the counter stays exact and available (15 minutes; creates its own local cluster)
+chaos: .venv/installed ## inject faults, and check that the counter stays exact and available (20 minutes; creates its own local cluster)
 	@$(PYTHON) -m chaos
 
 bench: .venv/installed ## measure how fast the counter is, alone and compared with others (half an hour; creates its own local cluster)

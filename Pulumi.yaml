@@ -14,6 +14,8 @@ config:
   kubeconfig: {type: string, default: ""}
   namespace: {type: string, default: ha-counter}
   spread: {type: string, default: preferred}
+  nodeSelector: {type: string, default: ""}
+  tolerations: {type: string, default: ""}
   nodeNetworks: {type: string, default: ""}
   monitoring: {type: string, default: none}
   imageDelivery: {type: string, default: push}

@@ -1,11 +1,11 @@
 """Inject one fault after another while fifty clients increment, and check the values that they received.
 
-It runs on a local cluster of three nodes, which it creates and destroys. Members of etcd and replicas crash, hang and
-are restarted, a node is cut off, volumes are lost, data are damaged, and members are added and removed.
+It runs on a local cluster with three zones, which it creates and destroys. Members of etcd and replicas crash, hang and
+are restarted, nodes and zones are cut off, volumes are lost, data are damaged, and members are added and removed.
 
 After each fault it prints how long it took until all was healthy again, the longest time without a value, the number of
 failed requests, and how many seconds of returned values were lost. The goals are in parentheses. It fails if a goal is
-missed, or if the count is not exact. All faults take 15 minutes.
+missed, or if the count is not exact. All faults take 20 minutes.
 """
 
 import argparse
@@ -18,6 +18,7 @@ from chaos.experiment import CLIENTS, KEYED_CLIENTS, Episode, run_episode
 from chaos.faults import FAULTS
 from chaos.history import answered
 from chaos.system import temporary_system
+from local.layout import DEFAULT_SIZE, MAX_SIZE, ZONES
 from tools.arguments import Parser
 from tools.errors import CommandError
 
@@ -37,6 +38,14 @@ def main() -> int:
         help=f"how many of {CLIENTS} clients use Idempotency-Keys (default: %(default)s)",
     )
     parser.add_argument(
+        "--nodes",
+        type=int,
+        choices=range(len(ZONES), MAX_SIZE + 1),
+        default=DEFAULT_SIZE,
+        metavar="N",
+        help="how many nodes the cluster has (default: %(default)s, one in each zone)",
+    )
+    parser.add_argument(
         "--name",
         default=f"{datetime.now():%Y-%m-%d-%H%M}",
         help="name of the picture in chaos/results; `report` is the committed one (default: date and time)",
@@ -50,7 +59,7 @@ def _run(arguments: argparse.Namespace) -> None:
     if unknown := set(names) - known.keys():
         raise CommandError(f"--faults: no fault {', '.join(map(repr, unknown))}; choose from {', '.join(known)}")
     episodes: list[Episode] = []
-    with temporary_system("ha-counter-chaos") as system:
+    with temporary_system("ha-counter-chaos", arguments.nodes) as system:
         system.wait_until_healthy()
         print(
             "\n| fault (goals) | lasts, s | gap, s | errors | lost, s | count |\n|---|---|---|---|---|---|", flush=True

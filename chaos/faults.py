@@ -11,6 +11,7 @@ from pathlib import Path
 from chaos import processes
 from chaos.damage import lower_total
 from chaos.system import Pod, System
+from local.layout import Node
 from tools.commands import run
 from tools.errors import CommandError
 from tools.waiting import TIMEOUT, wait_for
@@ -99,21 +100,34 @@ def _number(member: Pod) -> int:
 
 def _cut_node(system: System) -> None:
     """Cut off the node of etcd's leader, which runs a replica, too."""
-    name = leader(system)["spec"]["nodeName"]
-    [node] = [node for node in system.layout.nodes if node.name == name]
+    _cut_off(system, [_node_of(system, leader(system))], 15)
 
-    def last_renewal() -> str:
-        """Return when the node's kubelet last renewed its lease. It does so every ten seconds."""
-        lease = ("get", "lease", name, "--namespace=kube-node-lease", "--output=jsonpath={.spec.renewTime}")
-        return system.kubectl(*lease)
 
-    run(["ip", "link", "set", node.veth, "down"])
-    try:
-        time.sleep(15)
-        renewal_while_cut = last_renewal()
-    finally:
-        run(["ip", "link", "set", node.veth, "up"])
-    wait_for(f"{name} heard of again", lambda: last_renewal() != renewal_while_cut)
+def _cut_zone(system: System, pod: Pod) -> None:
+    """Cut off all nodes of a pod's zone, for so long that Kubernetes replaces the controller and backup."""
+    zone = _node_of(system, pod).zone
+    _cut_off(system, [node for node in system.layout.nodes if node.zone == zone], 120)
+
+
+def _node_of(system: System, pod: Pod) -> Node:
+    return next(node for node in system.layout.nodes if node.name == pod["spec"]["nodeName"])
+
+
+def _cut_off(system: System, nodes: Sequence[Node], seconds: float) -> None:
+    """Disconnect nodes from the network for a while, and wait until Kubernetes hears from them again."""
+
+    def last_renewals() -> set[tuple[str, str]]:
+        """Return when each node's kubelet last renewed its lease. It does so every ten seconds."""
+        renewal = ("--namespace=kube-node-lease", "--output=jsonpath={.spec.renewTime}")
+        return {(node.name, system.kubectl("get", "lease", node.name, *renewal)) for node in nodes}
+
+    with contextlib.ExitStack() as links:
+        for node in nodes:
+            run(["ip", "link", "set", node.veth, "down"])
+            links.callback(run, ["ip", "link", "set", node.veth, "up"])
+        time.sleep(seconds)
+        renewals_while_cut = last_renewals()
+    wait_for("all nodes heard of again", lambda: renewals_while_cut.isdisjoint(last_renewals()))
 
 
 def lose_volumes(system: System, members: list[Pod], others: Sequence[Pod] = ()) -> None:
@@ -197,6 +211,13 @@ FAULTS = (
     Fault("replica-hangs", "a replica hangs for 20 s", lambda it: _hang(it, [_committer(it)], 20), max_gap=1),
     Fault("counter-rolled", "the counter is rolled", lambda it: _roll(it, "deployment/counter-deployment"), 1, 0),
     Fault("node-cut", "a node is cut off for 15 s", _cut_node, max_gap=None),
+    Fault("zone-cut", "the leader's zone is cut off for 2 min", lambda it: _cut_zone(it, leader(it)), max_gap=None),
+    Fault(
+        "controller-zone-cut",
+        "the controller's zone is cut off for 2 min",
+        lambda it: _cut_zone(it, it.ready_pods("etcd-controller")[0]),
+        max_gap=None,
+    ),
     Fault("etcd-rolled", "etcd is rolled", lambda it: _roll(it, "statefulset/etcd"), max_gap=1),
     Fault("rolled-with-one-hanging", "etcd is rolled, a member hangs", lambda it: _roll_while_some_hang(it, 0), 3),
     # Kubernetes needs up to 24 s to notice that the two are not ready, and their pods need 10 s to end.

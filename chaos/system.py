@@ -12,7 +12,7 @@ from typing import Any
 import requests
 
 from local.cluster import binaries
-from local.layout import Layout, existing_layout
+from local.layout import DEFAULT_SIZE, Layout, find_or_create
 from ops import stack_config
 from tools import commands, locks
 from tools.errors import CommandError
@@ -141,7 +141,7 @@ class System:
 
 
 @contextmanager
-def temporary_system(cluster: str) -> Iterator[System]:
+def temporary_system(cluster: str, nodes: int = DEFAULT_SIZE) -> Iterator[System]:
     """Deploy a counter on a local cluster that is created for the block, and destroyed after it.
 
     Raises CommandError. The stack is `bench`, whose pods leave room for others on a small machine.
@@ -149,8 +149,8 @@ def temporary_system(cluster: str) -> Iterator[System]:
     with locks.held(cache_root() / f"{cluster}.lock"):
         _run_stack_command(cluster, "destroy", "--yes")  # what an aborted run left behind
         try:
+            layout = find_or_create(cluster, nodes)
             _run_stack_command(cluster, "up")
-            layout = existing_layout(cluster)
             layout.set_environment()
             config = stack_config.load("bench", {})
             yield System(layout, int(config["nodePort"]), config["namespace"])

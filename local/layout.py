@@ -21,6 +21,7 @@ DEFAULT_NAME = "ha-counter"
 DEFAULT_SIZE = 3
 MAX_SIZE = 9
 MAX_CLUSTERS = 16
+ZONES = ("a", "b", "c")
 NAME_PATTERN = re.compile(r"[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?")
 
 # Clusters have 10.201.0.0/16, 10.202.0.0/16, ... None of these networks is visible outside this machine.
@@ -31,9 +32,10 @@ FIRST_REGISTRY_PORT = 5001
 class Node:
     """One machine of the cluster: a network namespace and a mount namespace."""
 
-    def __init__(self, layout: "Layout", name: str, host: int, pods: int) -> None:
+    def __init__(self, layout: "Layout", name: str, host: int, pods: int, zone: str = "") -> None:
         """`host` is the number of the node's address in the cluster's network, and `pods` that of its pods' network."""
         self.name = name
+        self.zone = zone
         self.netns = f"{layout.name}-{name}"
         self.veth = f"{layout.bridge}-{host}"
         self.address = layout.network[host]
@@ -70,7 +72,10 @@ class Layout:
         self.bridge = f"hac{self.index}"
         self.gateway = self.network[1]  # this machine, as the cluster sees it
         self.control_plane = Node(self, "control-plane", host=2, pods=0)
-        self.nodes = [Node(self, f"node{n}", host=10 + n, pods=n) for n in range(1, self.size + 1)]
+        self.nodes = [
+            Node(self, f"node{n}", host=10 + n, pods=n, zone=ZONES[(n - 1) % len(ZONES)])
+            for n in range(1, self.size + 1)
+        ]
         self.api_server = f"https://{self.control_plane.address}:6443"
         self.registry_port = FIRST_REGISTRY_PORT + self.index
         self.registry = f"localhost:{self.registry_port}"  # its name in image references, as this machine reaches it

@@ -96,6 +96,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No pod of {{ $labels.app_kubernetes_io_name }} in {{ $labels.namespace }} answers.
+          description: &lost_node >-
+            A lost node may keep a volume from other nodes. Only if the node is certainly switched off, run
+            `kubectl taint node NAME node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`. `make status` names it.
           runbook: docs/alerts.md#workloadsilent
       - alert: PodSilent
         expr: up{app_kubernetes_io_part_of="ha-counter"} == 0
@@ -241,6 +244,7 @@ groups:
           summary: >-
             The journal in {{ $labels.namespace }} is behind. If all members and replicas were lost now, the increments
             that it lacks would be lost, too.
+          description: *lost_node
           runbook: docs/alerts.md#backuploglags
       - alert: BackupChainBroken
         expr: sum by (namespace) (increase(backup_proofs_total{outcome="failed"}[15m])) > 0

@@ -7,10 +7,11 @@ from collections.abc import Iterator
 import docker
 import pulumi
 
-from ha_counter.platform import schedulable_nodes
 from ha_counter.settings import from_config
+from ops import node_networks, scheduling
 from ops.deployed import retained
 from ops.stack_config import ENVIRONMENT, PROJECT, StackConfig
+from ops.target import Target
 from tools.errors import CommandError
 from tools.images import docker_client
 from tools.kube.kube import Kube, Object, is_ready
@@ -50,42 +51,25 @@ def check_config(config: StackConfig) -> None:
         raise CommandError(str(error)) from error
 
 
-def check_cluster(config: StackConfig, kube: Kube) -> list[str]:
+def check_cluster(target: Target) -> list[str]:
     """Return warnings about problems that do not prevent the deployment.
 
     Raises CommandError with all problems that do, and what to do about each.
     """
-    nodes = schedulable_nodes(kube.list("v1", "Node"))
+    config, kube = target.config, target.kube
+    all_nodes = kube.list("v1", "Node")
+    nodes = scheduling.node_filter(config).usable(all_nodes)
     drivers = {driver["metadata"]["name"] for driver in kube.list("storage.k8s.io/v1", "CSIDriver")}
-    crowding = _crowding_problems(config, len(nodes))
-    can_grow = not any(_is_in_fixed_cluster(node) for node in nodes)
+    scheduling_problems, scheduling_warnings = scheduling.check(target, all_nodes)
     if problems := [
         *_storage_problems(config, kube, drivers),
         *_nfs_problems(config, nodes, drivers),
         *_delivery_problems(config),
         *_member_problems(config, kube),
-        *([] if can_grow else crowding),
+        *scheduling_problems,
     ]:
         raise CommandError("\n  ".join([f"context {config['context']!r} can't take the deployment yet:", *problems]))
-    few_nodes = f"{len(nodes)} node(s): the loss of one can cost etcd its quorum; three survive it"
-    return [*(crowding or ([few_nodes] if len(nodes) < 3 else [])), *_nfs_client_warnings(config, kube, nodes)]
-
-
-def _is_in_fixed_cluster(node: Object) -> bool:
-    """Return whether the node is of a kind or minikube cluster, which keeps the nodes that it was created with."""
-    is_of_kind = node.get("spec", {}).get("providerID", "").startswith("kind://")
-    return is_of_kind or "minikube.k8s.io/name" in node["metadata"].get("labels", {})
-
-
-def _crowding_problems(config: StackConfig, nodes: int) -> list[str]:
-    """Return a problem if there are too few nodes. Members without a node of their own would wait for one forever."""
-    members = int(config["etcdMembers"])
-    if config["spread"] != "required" or members <= nodes:
-        return []
-    return [
-        f"nodes: {nodes} can't hold {members} members while spread is 'required': add nodes, or set spread to "
-        "'preferred', and members share them"
-    ]
+    return [*scheduling_warnings, *_nfs_client_warnings(config, kube, nodes), *node_networks.warnings(config, nodes)]
 
 
 def _storage_problems(config: StackConfig, kube: Kube, drivers: set[str]) -> Iterator[str]:

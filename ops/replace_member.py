@@ -3,6 +3,7 @@
 import sys
 
 from controller.record import WITHDRAW_COMMAND, ManualRequest, Wish
+from ops import placement
 from ops.deployed import cluster_record
 from ops.target import Target, add_arguments, target_of
 from tools.arguments import Parser
@@ -16,9 +17,7 @@ def replace(target: Target, member: int, yes: bool) -> None:
     Raises CommandError if there is no such member, if another manual request is under way, or if the wait fails.
     """
     kube, namespace = target.kube, target.namespace
-    size = cluster_record.member_count(kube, namespace)
-    if not 0 <= member < size:
-        raise CommandError(f"N={member}: there is no such member; there are 0 to {size - 1}")
+    cluster_record.require_member(kube, namespace, member)
     request = cluster_record.read(kube, namespace).open_request
     if request is None:
         confirm(
@@ -34,6 +33,7 @@ def replace(target: Target, member: int, yes: bool) -> None:
             f"`{WITHDRAW_COMMAND}`"
         )
     cluster_record.wait_until_healthy(kube, namespace, request)
+    placement.print_warning(target)
 
 
 def main() -> int:

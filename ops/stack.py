@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from local.cluster import binaries, cluster, control_plane
 from local.layout import Layout, existing_layout, find_layout
-from ops import kind, preflight, stack_config
+from ops import kind, placement, preflight, stack_config
 from ops.deployed import backup, cluster_record, replicas, retained, rollouts
 from ops.deployed.address import answering_address
 from ops.engine.local_engine import LocalEngine
@@ -55,6 +55,7 @@ def up(arguments: argparse.Namespace) -> None:
     cluster_record.wait_until_healthy(target.kube, target.namespace)
     replicas.wait_until_counting(target.kube, target.namespace)
     _print_address(target, engine.output("nodeport"))
+    placement.print_warning(target)
 
 
 def preview(arguments: argparse.Namespace) -> None:
@@ -151,11 +152,11 @@ def _require_own_namespace(target: Target, engine: LocalEngine | PulumiCli) -> N
     if owner is None and isinstance(engine, PulumiCli):
         owner = engine.stack_in_namespace()
     if owner not in (None, target.config.stack):
-        cluster_option = f"CLUSTER={target.layout.name}" if target.layout else f"CONTEXT={target.config['context']}"
+        owner_target = replace(target, config=replace(target.config, stack=owner))
         raise CommandError(
             f"Stack {owner!r}, not {target.config.stack!r}, runs in namespace {target.namespace} of context "
             f"{target.config['context']}. Nothing was deleted. To delete that stack: "
-            f"{shlex.join(['make', 'destroy', f'STACK={owner}', cluster_option])}"
+            f"{owner_target.make_command('destroy')}"
         )
 
 
@@ -242,7 +243,7 @@ def _checked_target(target: Target) -> Target:
 
     If the members were created without TLS, they continue without it.
     """
-    for warning in preflight.check_cluster(target.config, target.kube):
+    for warning in preflight.check_cluster(target):
         print(f"warning: {warning}", file=sys.stderr)
     # A previous version created members without TLS, and their URLs can't change.
     members_config = target.kube.get(retained.members_config(target.namespace))

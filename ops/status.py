@@ -1,4 +1,4 @@
-"""`make status`: print the system's state in six lines, with the words of its live page, and why pods are not ready."""
+"""`make status`: print the system's state in six lines, after the problems of its live page and of its pods."""
 
 import argparse
 import json
@@ -6,6 +6,7 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
+from ops import lost_nodes, placement
 from ops.deployed import rollouts
 from ops.target import add_arguments, target_of
 from tools.arguments import Parser
@@ -53,7 +54,11 @@ def main() -> int:
 def _run(arguments: argparse.Namespace) -> int:
     """Print the status. Return the exit code: 0 if there are no problems, else 1."""
     target = target_of(arguments)
-    problems = rollouts.problems(target.kube, target.namespace)
+    problems = [
+        *rollouts.problems(target.kube, target.namespace),
+        *lost_nodes.problems(target),
+        *placement.problems(target),
+    ]
     try:
         status = json.loads(call_workload(target.kube, target.namespace, "counter", 8080, "GET", "/status"))
     except CommandError as error:

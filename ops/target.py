@@ -2,8 +2,10 @@
 
 import argparse
 import os
+import shlex
 from dataclasses import dataclass
 from functools import cached_property
+from pathlib import Path
 
 from docker.context import ContextAPI
 
@@ -34,6 +36,19 @@ class Target:
         if self.layout is not None:
             daemons.require_running(self.layout)
         return Kube(self.config["context"], self.config["kubeconfig"])
+
+    def make_command(self, *words: str) -> str:
+        """Return the complete `make` command for this stack and cluster, for people to type."""
+        cluster = f"CLUSTER={self.layout.name}" if self.layout else f"CONTEXT={self.config['context']}"
+        return shlex.join(["make", *words, f"STACK={self.config.stack}", cluster])
+
+    def kubectl_command(self, *words: str) -> str:
+        """Return the complete `kubectl` command for this cluster, for people to type."""
+        if self.layout is not None:
+            return shlex.join([".venv/bin/python", "-m", "local", "--cluster", self.layout.name, "kubectl", *words])
+        file = self.config["kubeconfig"]
+        kubeconfig = ["--kubeconfig", str(Path(file).expanduser())] if file else []
+        return shlex.join(["kubectl", *kubeconfig, "--context", self.config["context"], *words])
 
     def engine(self, choice: str, *, quiet: bool = False) -> LocalEngine | PulumiCli:
         """Return the engine that the user chose, or the one that made the deployment, or Pulumi's if it is installed.

@@ -9,7 +9,8 @@ from ha_counter.endpoints import Endpoints
 from ha_counter.etcd import EtcdCluster, database_room
 from ha_counter.pods import env_from_pod, http_probe, pod_template
 from ha_counter.shared import PORTS, SharedArgs, Workload, labels
-from ha_counter.workloads import SKIP_AWAIT, make_disruption_budget, rollout_timeouts, spread_constraint
+from ha_counter.spread import spread_replicas
+from ha_counter.workloads import SKIP_AWAIT, make_disruption_budget, rollout_timeouts
 
 _LABELS = labels(Workload.COUNTER, "api")
 _PORTS = PORTS[Workload.COUNTER]
@@ -93,5 +94,5 @@ def _pods(shared: SharedArgs, endpoints: Endpoints) -> core.PodTemplateSpecArgs:
         # Kubernetes asks the program to exit only after this delay, when nodes have stopped sending it requests.
         pre_stop=core.LifecycleHandlerArgs(sleep=core.SleepActionArgs(seconds=5)),
         grace_seconds=45,
-        spread=spread_constraint(shared, Workload.COUNTER, revision_label="pod-template-hash"),
+        spread=spread_replicas(shared.settings),
     )

@@ -9,16 +9,10 @@ from ha_counter.backup import Backup
 from ha_counter.controller import Controller
 from ha_counter.endpoints import MEMBER_NAMES
 from ha_counter.pods import TLS_FOLDER, env_from_cpu_limit, env_from_pod, http_probe, pod_template
-from ha_counter.settings import MAX_MEMBERS, HaCounterArgs, parse_quantity
+from ha_counter.settings import HaCounterArgs, parse_quantity
 from ha_counter.shared import PORTS, SharedArgs, Workload, labels
-from ha_counter.workloads import (
-    SKIP_AWAIT,
-    make_disruption_budget,
-    rollout_timeouts,
-    service_ports,
-    spread_constraint,
-    volume_claim,
-)
+from ha_counter.spread import spread_members
+from ha_counter.workloads import SKIP_AWAIT, make_disruption_budget, rollout_timeouts, service_ports, volume_claim
 
 _LABELS = labels(Workload.ETCD, "database")
 _PORTS = PORTS[Workload.ETCD]
@@ -134,7 +128,7 @@ def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> 
         # snapshot.
         pre_stop=core.LifecycleHandlerArgs(exec_=core.ExecActionArgs(command=["python", "-m", "member.pre_stop"])),
         grace_seconds=_GRACE_SECONDS,
-        spread=spread_constraint(shared, Workload.ETCD, max_pods=MAX_MEMBERS),
+        spread=spread_members(shared.settings),
     )
 
 

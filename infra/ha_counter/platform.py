@@ -1,9 +1,8 @@
-"""The platform that images are built for. If the settings don't name one, it is that of the cluster's nodes."""
-
-from typing import Any
+"""The platform that images are built for. If the settings don't name one, it is that of the usable nodes."""
 
 import pulumi
 
+from ha_counter.nodes import ARCHITECTURE, Node, NodeFilter, parse_filter
 from ha_counter.settings import HaCounterArgs
 
 
@@ -27,35 +26,23 @@ def detect_platform(settings: HaCounterArgs) -> str | None:
             f"Set `platform` if the nodes have another. ({getattr(error, 'reason', error)})"
         )
         return None
-    return common_platform(nodes, context)
+    return common_platform(nodes, parse_filter(settings["node_selector"], settings["tolerations"]), context)
 
 
-def common_platform(nodes: list[dict[str, Any]], context: str | None) -> str:
-    """Return the platform of these nodes. Raises pulumi.RunError if they have several architectures."""
-    platforms = sorted({f"linux/{node['status']['nodeInfo']['architecture']}" for node in schedulable_nodes(nodes)})
+def common_platform(nodes: list[Node], node_filter: NodeFilter, context: str | None) -> str:
+    """Return the platform of the usable nodes. Raises pulumi.RunError if they have several architectures."""
+    platforms = sorted({f"linux/{node['status']['nodeInfo']['architecture']}" for node in node_filter.usable(nodes)})
     if len(platforms) > 1:
         raise pulumi.RunError(
             f"The nodes of context {context!r} are of several architectures, and images are built for one: set "
             f"`platform` to {' or '.join(platforms)}, and pods run on those nodes only"
         )
     # There may be no nodes yet: some clusters get their first one with the first pod.
-    return platforms[0] if platforms else "linux/amd64"
-
-
-def schedulable_nodes(nodes: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Return the nodes that accept pods like ours. Kubernetes' own taints don't matter, because they are temporary:
-    such a node is lost, new or being drained.
-    """
-
-    def keeps_pods_away(taint: dict[str, str]) -> bool:
-        return taint["effect"] != "PreferNoSchedule" and not taint["key"].startswith("node.kubernetes.io/")
-
-    linux = [node for node in nodes if node["status"]["nodeInfo"].get("operatingSystem") != "windows"]
-    return [node for node in linux if not any(map(keeps_pods_away, node.get("spec", {}).get("taints") or []))]
+    return platforms[0] if platforms else f"linux/{node_filter.labels.get(ARCHITECTURE, 'amd64')}"
 
 
 def node_selector(platform: str | None) -> dict[str, str]:
     """Return labels that select the nodes for a platform's images. `make render` uses the architecture "any"."""
     architecture = platform.split("/")[1] if platform else "any"
-    architecture_label = {} if architecture == "any" else {"kubernetes.io/arch": architecture}
+    architecture_label = {} if architecture == "any" else {ARCHITECTURE: architecture}
     return {"kubernetes.io/os": "linux", **architecture_label}

@@ -7,8 +7,10 @@ import pulumi
 from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
+from ha_counter.nodes import parse_labels, parse_tolerations
 from ha_counter.settings import parse_quantity
 from ha_counter.shared import PORTS, SharedArgs, Workload
+from ha_counter.spread import Spread
 
 TLS_FOLDER = "/tls"
 
@@ -32,6 +34,13 @@ RESTRICTED = core.PodSecurityContextArgs(
     seccomp_profile=core.SeccompProfileArgs(type="RuntimeDefault"),
 )
 
+# The controller and backup are replaced 30 s after their node is lost, not after Kubernetes' five minutes, because
+# members that lost their volumes wait for them.
+_FAST_FAILOVER = [
+    core.TolerationArgs(key=f"node.kubernetes.io/{taint}", operator="Exists", effect="NoExecute", toleration_seconds=30)
+    for taint in ("not-ready", "unreachable")
+]
+
 
 def pod_template(
     shared: SharedArgs,
@@ -48,7 +57,7 @@ def pod_template(
     mounts: Mapping[str, str] = {},  # the paths of volumes, by their names
     volumes: Sequence[core.VolumeArgs] = (),  # those that no StatefulSet adds
     scratch: Mapping[str, str] = {},  # the size limits of empty volumes, by their paths
-    spread: core.TopologySpreadConstraintArgs | None = None,
+    spread: Spread | None = None,
     has_fast_failover: bool = False,
     service_account: pulumi.Input[str] | None = None,  # without one, pods have no access to Kubernetes' API
     security: core.PodSecurityContextArgs = RESTRICTED,
@@ -101,13 +110,12 @@ def pod_template(
             capabilities=core.CapabilitiesArgs(drop=["ALL"], add=[*capabilities] or None),
         ),
     )
-    # The controller and backup are replaced 30 s after their node is lost, not after Kubernetes' five minutes, because
-    # members that lost their volumes wait for them.
-    tolerations = [
+    tolerations = [*_FAST_FAILOVER] if has_fast_failover else []
+    tolerations += [
         core.TolerationArgs(
-            key=f"node.kubernetes.io/{taint}", operator="Exists", effect="NoExecute", toleration_seconds=30
+            key=each["key"], operator=each["operator"], value=each.get("value"), effect=each.get("effect")
         )
-        for taint in ("not-ready", "unreachable")
+        for each in parse_tolerations(shared.settings["tolerations"])
     ]
     return core.PodTemplateSpecArgs(
         metadata=ObjectMetaArgs(
@@ -116,11 +124,12 @@ def pod_template(
         spec=core.PodSpecArgs(
             containers=[container],
             image_pull_secrets=[core.LocalObjectReferenceArgs(name=name) for name in shared.pull_secrets] or None,
-            topology_spread_constraints=[spread] if spread else None,
+            topology_spread_constraints=spread.constraints if spread else None,
+            affinity=spread.affinity if spread else None,
             termination_grace_period_seconds=grace_seconds,
-            node_selector=shared.node_selector,
+            node_selector={**shared.node_selector, **parse_labels(shared.settings["node_selector"])},
             volumes=all_volumes or None,
-            tolerations=tolerations if has_fast_failover else None,
+            tolerations=tolerations or None,
             security_context=security,
             service_account_name=service_account,
             automount_service_account_token=service_account is not None,

@@ -12,6 +12,7 @@ import pulumi
 import yaml
 from pulumi.runtime.config import CONFIG, get_config_env
 
+from ha_counter.nodes import ARCHITECTURE, parse_labels, parse_tolerations
 from ha_counter.source import SOURCE
 
 # Each additional member makes a commit slower, and nobody needs to survive the loss of four. Source:
@@ -30,6 +31,8 @@ class HaCounterArgs(TypedDict, total=False):
     kubeconfig: str
     namespace: Required[str]
     spread: str
+    node_selector: str
+    tolerations: str
     node_networks: str
     monitoring: str
     image_delivery: str
@@ -121,6 +124,7 @@ def _parse(given: Mapping[str, object], required: Sequence[str]) -> HaCounterArg
         *_missing(valid, [*required, *_required_keys(valid)]),
         *_ignored(valid),
         *_too_large(valid),
+        *_unschedulable(valid),
     ]:
         raise _settings_error(problems)
     parsers: Mapping[type, Callable[[str], object]] = {int: int, bool: lambda text: text == "true"}
@@ -204,6 +208,15 @@ def _too_large(texts: Mapping[str, str]) -> Iterator[str]:
             yield f"{key} is {text!r}: it must be at most {limit}, which is {texts[limit]!r}"
 
 
+def _unschedulable(texts: Mapping[str, str]) -> Iterator[str]:
+    """Yield a problem for each pair of settings that no node of any cluster can satisfy."""
+    if (texts.get("spread"), texts.get("etcdMembers")) == ("zones", "1"):
+        yield "spread is 'zones': it must be preferred or required, since a single member's zone always has the quorum"
+    selected = parse_labels(texts.get("nodeSelector", "")).get(ARCHITECTURE)
+    if selected and texts.get("platform") and texts["platform"].split("/")[1] not in (selected, "any"):
+        yield f"platform is {texts['platform']!r}: it must be 'linux/{selected}', since nodeSelector selects such nodes"
+
+
 _ONLY_WITH = {
     **{f"{image}Image": ("imageDelivery", "existing") for image in ("counter", "etcd", "controller", "backup", "nfs")},
     "snapshotExport": ("snapshotVolume", "export"),
@@ -233,6 +246,17 @@ def _number(minimum: int, maximum: int = 10**9) -> _Rule:
         f"a whole number {range_text}",
         lambda text: re.fullmatch("[0-9]{1,9}", text) and minimum <= int(text) <= maximum,
     )
+
+
+def _parsed_by(parse: Callable[[str], object], allowed: str) -> _Rule:
+    def accepts(text: str) -> bool:
+        try:
+            parse(text)
+        except ValueError:
+            return False
+        return True
+
+    return _Rule(allowed, accepts)
 
 
 def _quantity(unit: str, minimum: str) -> _Rule:
@@ -294,7 +318,14 @@ _RULES = {
     "kubeconfig": _text('an absolute path, or "" for the kubeconfig that kubectl would take', "|~?/.+"),
     # Four characters shorter than Kubernetes allows: the NFS server's namespace is called the same plus "-nfs".
     "namespace": _text("up to 59 of a-z, 0-9 and inner hyphens", rf"(?=.{{1,59}}$){_LABEL}"),
-    "spread": _one_of("preferred", "required"),
+    "spread": _one_of("preferred", "required", "zones"),
+    "nodeSelector": _parsed_by(
+        parse_labels, 'labels like "pool=db,disk=ssd", each with one value, or "" for all nodes'
+    ),
+    "tolerations": _parsed_by(
+        parse_tolerations,
+        'taints like "dedicated=db:NoSchedule,spot:NoExecute", with effect NoSchedule, PreferNoSchedule or NoExecute',
+    ),
     "nodeNetworks": _Rule('networks like "10.0.0.0/24,10.0.1.0/24", or "" for all', _are_networks),
     "monitoring": _one_of("none", "annotations", "operator"),
     "imageDelivery": _one_of("push", "load", "existing"),

@@ -1,4 +1,4 @@
-"""Parts that workloads share besides their pods' template: spreading, volume claims, updates, evictions and ports."""
+"""Parts that workloads share besides their pods' template: volume claims, updates, evictions and ports."""
 
 from collections.abc import Mapping
 
@@ -19,35 +19,6 @@ SKIP_AWAIT = {"pulumi.com/skipAwait": "true"}
 SINGLE_POD_UPDATE = apps.DeploymentStrategyArgs(
     type="RollingUpdate", rolling_update=apps.RollingUpdateDeploymentArgs(max_surge=0, max_unavailable=1)
 )
-
-
-def spread_constraint(
-    shared: SharedArgs, workload: Workload, *, max_pods: int | None = None, revision_label: str | None = None
-) -> core.TopologySpreadConstraintArgs:
-    """Return a constraint that keeps the numbers of a workload's pods on any two nodes within one of each other.
-
-    Args:
-        shared: The setting `spread`: `required` leaves a pod pending rather than break this, `preferred` does not.
-        workload: The workload whose pods are counted.
-        max_pods: The largest number of pods that the workload can have. Pass it if `required` must keep any two pods
-            apart; without it, three pods may share two nodes.
-        revision_label: A label whose value differs between revisions of the workload. Only pods of the same revision
-            are counted then. A rolling update that starts new pods before it stops old ones needs this: otherwise the
-            old pods take all the room that `required` leaves.
-    """
-    required = shared.settings["spread"] == "required"
-    return core.TopologySpreadConstraintArgs(
-        topology_key="kubernetes.io/hostname",
-        max_skew=1,
-        # While there are fewer nodes than this, the scheduler acts as if another node had no pod, so no node may have
-        # two.
-        min_domains=max_pods if required else None,
-        when_unsatisfiable="DoNotSchedule" if required else "ScheduleAnyway",
-        label_selector=LabelSelectorArgs(match_labels=workload.selector),
-        match_label_keys=[revision_label] if revision_label else None,
-        # A lost node is tainted. If it counted as an empty node, the replacements of its pods would wait for it.
-        node_taints_policy="Honor",
-    )
 
 
 def volume_claim(storage: str, storage_class: str) -> core.PersistentVolumeClaimArgs:

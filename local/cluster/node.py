@@ -11,6 +11,7 @@ from shlex import quote
 
 import yaml
 
+from ha_counter.nodes import ZONE
 from local.cluster.network import nsenter_command
 from local.layout import Layout, Node
 from local.machine import cgroups, daemons, host
@@ -32,6 +33,7 @@ def start(layout: Layout, node: Node, binaries: Path) -> None:
             f"--kubeconfig={layout.kubeconfig}",
             f"--hostname-override={node.name}",
             f"--node-ip={node.address}",
+            f"--node-labels={ZONE}={node.zone}",
         ],
         f"kube-proxy-{node.name}": kube_proxy(layout, node.name, binaries),
         # Here, kube-router only enforces the NetworkPolicies. Without NODE_NAME, it would look for a node with this

@@ -8,6 +8,7 @@ import secrets
 import time
 from collections.abc import Callable
 from dataclasses import asdict, replace
+from typing import Any
 
 from controller.record import ManualRequest, Record, RecordError, Wish, parse_record
 from ops.deployed import retained
@@ -34,6 +35,13 @@ def read(kube: Kube, namespace: str) -> Record:
 def member_count(kube: Kube, namespace: str) -> int:
     """Return how many members the deployment is to have. Raises CommandError if nothing is deployed."""
     return int(_read_data(kube, retained.members_config(namespace))["members"])
+
+
+def require_member(kube: Kube, namespace: str, member: int) -> None:
+    """Raise CommandError if the deployment has no member with this number."""
+    size = member_count(kube, namespace)
+    if not 0 <= member < size:
+        raise CommandError(f"N={member}: there is no such member; there are 0 to {size - 1}")
 
 
 def _read_data(kube: Kube, config_map: Object) -> dict[str, str]:
@@ -66,6 +74,11 @@ def write_request(kube: Kube, namespace: str, request: ManualRequest) -> ManualR
     return request
 
 
+def controller_status(kube: Kube, namespace: str) -> dict[str, Any]:
+    """Return the controller's last decision: see `Controller.status`. Raises CommandError if it does not answer."""
+    return dict(json.loads(call_workload(kube, namespace, "etcd-controller", 8082, "GET", "/status")))
+
+
 def _is_healthy(kube: Kube, namespace: str, request: ManualRequest | None) -> bool:
     """Return whether the request is done, and exactly the wanted members are ready and vote.
 
@@ -92,9 +105,7 @@ def wait_until_healthy(
     with Steps([title]).shown() as steps, steps.step(title) as report:
         while not (_is_healthy(kube, namespace, request) and condition()):
             try:
-                status = str(
-                    json.loads(call_workload(kube, namespace, "etcd-controller", 8082, "GET", "/status"))["says"]
-                )
+                status = str(controller_status(kube, namespace)["says"])
             except CommandError as error:
                 status = str(error)
             if time.monotonic() > deadline:

@@ -21,10 +21,10 @@ def test_chaos_fails_if_inexact_or_goal_missed(tmp_path, monkeypatch, problems, 
 
     for name, replacement in {
         "run_episode": run_episode,
-        "temporary_system": lambda _: nullcontext(Mock()),
+        "temporary_system": lambda *_: nullcontext(Mock()),
         "picture": Mock(),
     }.items():
         monkeypatch.setattr(command, name, replacement)
     monkeypatch.setattr(command, "RESULTS", tmp_path)
     with nullcontext() if is_success else pytest.raises(CommandError, match="a goal was missed: leader-killed"):
-        command._run(Namespace(faults="leader-killed", keyed=5, name="test"))
+        command._run(Namespace(faults="leader-killed", keyed=5, nodes=3, name="test"))

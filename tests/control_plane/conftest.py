@@ -7,12 +7,16 @@ import pytest
 from kubernetes import client, config
 
 from controller.kubernetes_api import KubernetesApi
+from ha_counter.kubeconfig import KubeconfigClient
 from local.cluster import binaries
 from tests.control_plane import control_plane
+from tests.control_plane.members import Members
+from tests.control_plane.nodes import Nodes
 from tests.control_plane.stack import Stack
 from tests.quick_runs import quick_runs  # noqa: F401
 from tools import go_module
 from tools.errors import safe_print
+from tools.waiting import wait_for
 
 # A namespace can't be emptied within a test's time, so each stack has another one, and another port on all nodes.
 _NUMBERS = itertools.count()
@@ -34,14 +38,42 @@ def kubeconfig(programs, tmp_path_factory):
 
 
 @pytest.fixture
-def stack(programs, kubeconfig, tmp_path, monkeypatch):
-    """The program's stack, with all pods ready."""
+def api(kubeconfig):
+    return KubeconfigClient(str(kubeconfig), control_plane.CONTEXT)
+
+
+@pytest.fixture
+def nodes(api):
+    """The cluster's nodes. At first there are none."""
+    nodes = Nodes(api)
+    yield nodes
+    nodes.remove_all()
+
+
+@pytest.fixture
+def new_stack(programs, kubeconfig, nodes, tmp_path, monkeypatch):
+    """The program's stack, before its first `make up`."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     number = next(_NUMBERS)
-    stack = Stack(kubeconfig, programs / "kubectl", f"test-{number}", _FIRST_NODE_PORT + number)
+    stack = Stack(kubeconfig, programs / "kubectl", nodes, f"test-{number}", _FIRST_NODE_PORT + number)
     with stack.kubelets.running():
-        stack.up()
         yield stack
+    stack.remove()
+
+
+@pytest.fixture
+def zones():
+    """The zone of each node of `stack`. Tests may parametrize it."""
+    return "abc"
+
+
+@pytest.fixture
+def stack(new_stack, zones):
+    """The program's stack, with all pods ready."""
+    for zone in zones:
+        new_stack.nodes.add(zone)
+    new_stack.up()
+    return new_stack
 
 
 @pytest.fixture
@@ -50,3 +82,12 @@ def kubernetes_api(stack, monkeypatch):
     monkeypatch.setattr(config, "load_incluster_config", lambda: None)
     monkeypatch.setattr(client.Configuration, "_default", stack.configuration("etcd-controller"))
     return KubernetesApi(stack.namespace)
+
+
+@pytest.fixture
+def members(stack, kubernetes_api):
+    """The members of `stack`, while the controller runs."""
+    members = Members(stack, kubernetes_api)
+    with members.running():
+        wait_for("all is well", lambda: members.controller.status["says"] == "all is well")
+        yield members

@@ -1,4 +1,4 @@
-"""Kubernetes' own API server and controllers on 127.0.0.1. There are no nodes. `kubelets.py` simulates them."""
+"""Kubernetes' own API server, scheduler and controllers on 127.0.0.1. Nodes, kubelets and disks are simulated."""
 
 import subprocess
 from collections.abc import Iterator
@@ -15,15 +15,21 @@ from tools.waiting import wait_for
 # The context in the kubeconfig.
 CONTEXT = "control-plane"
 
-# The controllers that make, replace and delete pods, and what these need. The others would delete pods whose nodes have
-# no object, or wait for volumes.
+# The controllers that make, replace and delete pods, and what these need.
 _CONTROLLERS = (
     "deployment-controller",
     "disruption-controller",
     "garbage-collector-controller",
+    "node-lifecycle-controller",
+    "persistentvolume-attach-detach-controller",
+    "persistentvolume-binder-controller",
+    "persistentvolume-protection-controller",
+    "persistentvolumeclaim-protection-controller",
+    "pod-garbage-collector-controller",
     "replicaset-controller",
     "serviceaccount-controller",
     "statefulset-controller",
+    "taint-eviction-controller",
 )
 
 # The password of the tests and of the controllers. The API server listens on 127.0.0.1 only.
@@ -76,13 +82,13 @@ def running(binaries: Path, folder: Path) -> Iterator[Path]:
             f"the API server answers; its log is in {folder}",
             lambda: certificate.exists() and answers_ok(f"{server}/readyz", certificate),
         )
+        as_client = (f"--kubeconfig={kubeconfig}", "--secure-port=0", "--leader-elect=false", "--kube-api-qps=1000")
+        start("kube-scheduler", *as_client)
         start(
             "kube-controller-manager",
-            f"--kubeconfig={kubeconfig}",
+            *as_client,
             f"--controllers={','.join(_CONTROLLERS)}",
-            "--bind-address=127.0.0.1",
-            "--secure-port=0",
-            "--leader-elect=false",
+            "--node-monitor-grace-period=24h",  # nodes send no heartbeats, and a test says when one is lost
             "--flex-volume-plugin-dir=volume-plugins",  # it would make one in /usr
         )
         yield kubeconfig

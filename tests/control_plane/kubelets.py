@@ -1,7 +1,6 @@
-"""Simulated nodes. A thread binds pods to them, and reports to the API server what their kubelets would."""
+"""Simulated kubelets. A thread reports to the API server what they would about the pods on their nodes."""
 
 import threading
-from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
@@ -12,7 +11,8 @@ from typing import Any
 from kubernetes import client
 from kubernetes.client.exceptions import ApiException
 
-NODES = ("node1", "node2", "node3")
+from tests.control_plane.disks import Disks
+from tests.control_plane.nodes import Nodes
 
 # Seconds between two passes through all pods.
 _INTERVAL = 0.1
@@ -47,13 +47,14 @@ class Kubelets:
     Attributes:
         readiness_probe: Returns whether a pod that runs is ready.
         pre_stop_hook: Called before a pod ends. The pod runs until the hook returns or the grace period is over.
-        lost_nodes: Nodes whose kubelets don't answer, so their pods can't end.
+        disks: The storage driver, which works in the same thread.
     """
 
-    def __init__(self, api: client.ApiClient, namespaces: Sequence[str]) -> None:
+    def __init__(self, api: client.ApiClient, nodes: Nodes, namespaces: Sequence[str]) -> None:
         self.readiness_probe: Callable[[Pod], bool] = lambda pod: True
         self.pre_stop_hook: Callable[[Pod], None] = lambda pod: None
-        self.lost_nodes: set[str] = set()
+        self.disks = Disks(api, nodes)
+        self._nodes = nodes
         self._core = client.CoreV1Api(api)
         self._namespaces = namespaces
         self._hooks: dict[str, threading.Thread] = {}  # by the UID of the pod
@@ -79,6 +80,8 @@ class Kubelets:
 
     def _run(self) -> None:
         while not self._is_stopping.wait(_INTERVAL):
+            for namespace in self._namespaces:
+                self.disks.serve(namespace)
             for live in self._list():
                 try:
                     self._serve(live, _pod(live))
@@ -91,8 +94,8 @@ class Kubelets:
 
     def _serve(self, live: Any, pod: Pod) -> None:
         if not pod.node:
-            self._bind(live, pod)
-        elif pod.node in self.lost_nodes:
+            return
+        if pod.node in self._nodes.lost:
             if pod.is_ready:
                 # Kubernetes changes only `Ready`: MarkPodsNotReady in its pkg/controller/util/node/controller_utils.go
                 self._patch_status(live, {"conditions": _conditions(False, "Ready")})
@@ -102,23 +105,6 @@ class Kubelets:
             self._core.delete_namespaced_pod(pod.name, live.metadata.namespace, body=options)
         else:
             self._report(live, pod, self.readiness_probe(pod))
-
-    def _bind(self, live: Any, pod: Pod) -> None:
-        """Bind a pod to the node with the fewest pods of its workload, and its claims to volumes."""
-        namespace = live.metadata.namespace
-        for volume in live.spec.volumes or []:
-            if volume.persistent_volume_claim:
-                name = volume.persistent_volume_claim.claim_name
-                claim = self._core.read_namespaced_persistent_volume_claim(name, namespace)
-                if not claim.spec.volume_name:
-                    claim.spec.volume_name = f"volume-of-{name}"
-                    self._core.replace_namespaced_persistent_volume_claim(name, namespace, claim)
-        pods = Counter(each.node for each in self.pods(pod.workload))
-        node = min((node for node in NODES if node not in self.lost_nodes), key=lambda node: pods[node])
-        target = client.V1ObjectReference(api_version="v1", kind="Node", name=node)
-        binding = client.V1Binding(metadata=client.V1ObjectMeta(name=pod.name, uid=pod.uid), target=target)
-        # The client can't read the answer: https://github.com/kubernetes-client/python/issues/547
-        self._core.create_namespaced_pod_binding(pod.name, namespace, binding, _preload_content=False)
 
     def _has_stopped(self, live: Any, pod: Pod) -> bool:
         if pod.uid not in self._hooks:

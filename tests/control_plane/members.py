@@ -1,84 +1,138 @@
 """Simulated members of etcd, with the real controller."""
 
+import itertools
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from dataclasses import replace
 
 from controller.controller import Controller
+from controller.decision import Add, MembershipChange, Promote, Remove
 from controller.facts import BackupFacts, ListedMember, QuorumFacts
 from controller.kubernetes_api import KubernetesApi
 from controller.metrics import Metrics
 from controller.waiting_members import WaitingMembers
+from member.addresses import MAX_MEMBERS
+from member.messages import Join, Report
 from tests.control_plane.kubelets import Pod
 from tests.control_plane.stack import Stack
 
 _CLUSTER = 7
-_VOTERS = 3
+
+# Seconds between two looks of a launcher for its pod.
+_INTERVAL = 0.2
 
 
 class Members:
-    """Three members that all have their data.
+    """The members of a stack. At first all have their data. Those with a new volume ask the controller how to start.
 
     Attributes:
         is_working: Returns whether the member in a pod works, and reaches the others. Tests may change it at any time.
         quorums_lost: The names of the members that stopped although the others were no quorum without them.
+        listed: etcd's list of members, by their numbers.
     """
 
     has_tls = False
 
-    def __init__(self, stack: Stack) -> None:
+    def __init__(self, stack: Stack, kubernetes_api: KubernetesApi) -> None:
         self.is_working: Callable[[Pod], bool] = lambda pod: True
         self.quorums_lost: list[str] = []
         self._stack = stack
-        self._waiting_members = WaitingMembers()
+        self._ids = itertools.count(100)
+        self.listed = {number: ListedMember(next(self._ids), number) for number in map(number_of, stack.pods("etcd"))}
+        self._disks_with_data = {self._disk_of(number) for number in self.listed}
         self._stopped: set[str] = set()  # the UIDs of pods
-        stack.kubelets.pre_stop_hook = self._stop
-        stack.kubelets.readiness_probe = lambda pod: pod.workload != "etcd" or pod.uid in self._serving()
-
-    @contextmanager
-    def controlled(self, kubernetes_api: KubernetesApi):
-        """Run the controller while the block runs."""
-        controller = Controller(
+        self._waiting_members = WaitingMembers()
+        self.controller = Controller(
             "controller", kubernetes_api, self, lambda _: BackupFacts(), self._waiting_members, Metrics()
         )
+        stack.kubelets.pre_stop_hook = self._stop
+        stack.kubelets.readiness_probe = lambda pod: pod.workload != "etcd" or pod.uid in self.serving()
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """Run the controller and the members' launchers while the block runs. Raises what these have raised."""
         is_over = threading.Event()
-        thread = threading.Thread(target=controller.run, args=(is_over,))
-        thread.start()
-        try:
-            yield controller
-        finally:
-            is_over.set()
-            thread.join()
+        with ThreadPoolExecutor(2) as threads:
+            tasks = [threads.submit(self.controller.run, is_over), threads.submit(self._launch, is_over)]
+            try:
+                yield
+            finally:
+                is_over.set()
+        for task in tasks:
+            task.result()
 
     def observe(self, _members: object) -> tuple[Mapping[int, int], Mapping[int, object], QuorumFacts | None]:
         """Return what the controller observes: see `controller.members.Members.observe`."""
-        working, serving = self._working(), self._serving().values()
-        listed_members = tuple(
-            ListedMember(100 + member, member, is_healthy=member in serving) for member in range(_VOTERS)
-        )
-        quorum = QuorumFacts(epoch=1, cluster_id=_CLUSTER, listed_members=listed_members) if serving else None
-        return dict.fromkeys(working.values(), _CLUSTER), {}, quorum
+        running = self._running_etcd().values()
+        listed_members = tuple(replace(each, is_healthy=number in running) for number, each in self.listed.items())
+        quorum = QuorumFacts(1, _CLUSTER, listed_members) if self.serving() else None
+        return dict.fromkeys(running, _CLUSTER), {}, quorum
 
-    def _working(self) -> dict[str, int]:
-        """Return the numbers of the members that work, by the UIDs of their pods."""
-        return {
-            pod.uid: int(pod.name.removeprefix("etcd-"))
+    def change_membership(self, change: MembershipChange, _facts: object) -> bool:
+        """Change etcd's list, and return whether etcd accepts that. It allows only one learner at a time."""
+        match change:
+            case Add(member) if all(each.is_voter for each in self.listed.values()):
+                self._list(ListedMember(next(self._ids), member, is_voter=False, is_unstarted=True))
+            case Promote(member_id):
+                self._list(*(replace(each, is_voter=True) for each in self.listed.values() if each.id == member_id))
+            case Remove(member_id):
+                self.listed = {number: each for number, each in self.listed.items() if each.id != member_id}
+            case _:
+                return False
+        return True
+
+    def serving(self) -> dict[str, int]:
+        """Return the members that serve clients, by their pods' UIDs: the voters that run, if they are a quorum."""
+        voters = {number for number, each in self.listed.items() if each.is_voter}
+        running = {uid: number for uid, number in self._running_etcd().items() if number in voters}
+        return running if 2 * len(running) > len(voters) else {}
+
+    def _list(self, member: ListedMember) -> None:
+        self.listed = self.listed | {member.member: member}  # other threads may be reading the old list
+
+    def _working_pods(self) -> list[Pod]:
+        return [
+            pod
             for pod in self._stack.kubelets.pods("etcd")
-            if pod.node and pod.node not in self._stack.kubelets.lost_nodes
+            if pod.node and pod.node not in self._stack.nodes.lost
             if pod.uid not in self._stopped and self.is_working(pod)
-        }
+        ]
 
-    def _serving(self) -> dict[str, int]:
-        """Return the same for the members that serve clients: all that work if they are a quorum, otherwise none."""
-        working = self._working()
-        return working if 2 * len(working) > _VOTERS else {}
+    def _running_etcd(self) -> dict[str, int]:
+        """Return the members that work and have data, by their pods' UIDs."""
+        return {pod.uid: number_of(pod) for pod in self._working_pods() if self._has_data(pod)}
+
+    def _has_data(self, pod: Pod) -> bool:
+        return self._disk_of(number_of(pod)) in self._disks_with_data
+
+    def _disk_of(self, number: int) -> str:
+        return self._stack.kubelets.disks.newest[f"data-etcd-{number}"]
+
+    def _launch(self, is_over: threading.Event) -> None:
+        """Have all members without data ask for orders at the same time, until they may join."""
+
+        def ask(pod: Pod) -> None:
+            number = number_of(pod)
+            if isinstance(self._waiting_members.wait_for_order(Report(number, pod.uid)), Join):
+                self._list(replace(self.listed[number], is_unstarted=False))
+                self._disks_with_data.add(self._disk_of(number))
+
+        with ThreadPoolExecutor(MAX_MEMBERS) as threads:
+            while not is_over.wait(_INTERVAL):
+                list(threads.map(ask, [pod for pod in self._working_pods() if not self._has_data(pod)]))
 
     def _stop(self, pod: Pod) -> None:
         """Wait for permission to stop, as `member.pre_stop` does, but without a timeout."""
         if pod.workload == "etcd":
-            while not self._waiting_members.wait_for_permission(int(pod.name.removeprefix("etcd-")), pod.uid):
+            while not self._waiting_members.wait_for_permission(number_of(pod), pod.uid):
                 pass
-            had_quorum = bool(self._serving())
+            had_quorum = bool(self.serving())
             self._stopped.add(pod.uid)
-            if had_quorum and not self._serving():
+            if had_quorum and not self.serving():
                 self.quorums_lost.append(pod.name)
+
+
+def number_of(member: Pod) -> int:
+    return int(member.name.removeprefix("etcd-"))

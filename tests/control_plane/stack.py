@@ -10,8 +10,10 @@ from kubernetes.client.exceptions import ApiException
 from ha_counter.kubeconfig import KubeconfigClient
 from ops import stack_config
 from ops.engine.local_engine import LocalEngine
+from ops.target import Target
 from tests.control_plane.control_plane import CONTEXT
 from tests.control_plane.kubelets import Kubelets, Pod
+from tests.control_plane.nodes import Nodes
 from tests.ops.engine.small_programs import run_isolated
 from tools.commands import run
 from tools.kube import rollout
@@ -33,14 +35,16 @@ class Stack:
 
     Attributes:
         kube: The API server.
+        nodes: The nodes of the cluster.
         kubelets: They run its pods.
     """
 
-    def __init__(self, kubeconfig: Path, kubectl: Path, namespace: str, node_port: int) -> None:
+    def __init__(self, kubeconfig: Path, kubectl: Path, nodes: Nodes, namespace: str, node_port: int) -> None:
         self.namespace = namespace
         self.kube = Kube(CONTEXT, kubeconfig)
+        self.nodes = nodes
         self._client = KubeconfigClient(str(kubeconfig), CONTEXT)
-        self.kubelets = Kubelets(self._client, (namespace, f"{namespace}-nfs"))
+        self.kubelets = Kubelets(self._client, nodes, (namespace, f"{namespace}-nfs"))
         self._kubectl = (kubectl, f"--kubeconfig={kubeconfig}", f"--cache-dir={kubeconfig.parent / 'kubectl'}")
         self._settings = {
             "context": CONTEXT,
@@ -61,6 +65,22 @@ class Stack:
         """Do what `make up` does, but wait for no pod."""
         with patch.object(rollout, "wait"):
             self.up(**settings)
+
+    def target(self, **settings: str) -> Target:
+        """Return what `make` passes to its commands, if the stack's file has these settings changed."""
+        return Target(stack_config.load("dev", self._settings | settings), None)
+
+    def remove(self) -> None:
+        """Delete all workloads and pods, so that they don't move to the nodes of the next test."""
+        for namespace in (self.namespace, f"{self.namespace}-nfs"):
+            self.kubectl(
+                "delete",
+                "deployments,statefulsets,replicasets,pods",
+                "--all",
+                "--force",
+                "--wait=false",
+                f"--namespace={namespace}",
+            )
 
     def kubectl(self, *words: str) -> str:
         """Return what kubectl prints. Raises CommandError if it fails."""

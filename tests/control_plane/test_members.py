@@ -2,16 +2,7 @@
 
 import pytest
 
-from tests.control_plane.members import Members
 from tools.waiting import wait_for
-
-
-@pytest.fixture
-def members(stack, kubernetes_api):
-    members = Members(stack)
-    with members.controlled(kubernetes_api) as controller:
-        wait_for("all is well", lambda: controller.status["says"] == "all is well")
-        yield members
 
 
 def update(stack):

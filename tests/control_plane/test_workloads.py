@@ -40,7 +40,7 @@ def test_drain_evicts_no_pod_while_none_is_ready(stack, workload):
 def test_update_runs_although_lost_node_keeps_old_pod(stack, name):
     workload = f"etcd-{name}"
     [lost] = stack.pods(workload)
-    stack.kubelets.lost_nodes.add(lost.node)
+    stack.nodes.lose(lost.node)
     # Kubernetes deletes the pod, too, when the node has been lost for some time. No kubelet is there to end it.
     stack.kubectl("delete", "pod", lost.name, "--wait=false")
     wait_for("a replacement is ready", lambda: any(pod.is_ready for pod in stack.pods(workload)))

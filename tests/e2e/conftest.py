@@ -20,7 +20,7 @@ CLUSTER = "ha-counter-test"
 
 # The order of the files. The first ones always run. After MINUTES, no test of the others begins.
 ALWAYS = ("test_walk_through", "test_losses")
-AS_TIME_ALLOWS = ("test_up_again", "test_access", "test_page", "test_manifests")
+AS_TIME_ALLOWS = ("test_up_again", "test_placement", "test_access", "test_page", "test_manifests")
 
 HERE = Path(__file__).parent
 START = time.monotonic()

@@ -11,12 +11,14 @@ DEV = "dev"
 _IMAGES = ("counter", "etcd", "controller", "backup", "nfs")
 _DIGEST = "sha256:" + "1" * 64
 
-# How each config differs from the dev stack's. There, three members use TLS, pods should be on different nodes, images
+# How each config differs from the dev stack's. There, three members use TLS, pods prefer different zones, images
 # are pushed, and snapshots are on the NFS server.
 _CHANGES: Mapping[str, Mapping[str, str]] = {
     "plain": {"etcdTls": "false"},
     "members-5": {"etcdMembers": "5"},
     "spread-required": {"spread": "required"},
+    "spread-zones": {"spread": "zones"},
+    "node-pool": {"nodeSelector": "pool=db", "tolerations": "dedicated=db:NoSchedule"},
     "node-networks": {"nodeNetworks": "10.0.0.0/24,10.0.1.0/24"},
     "delivery-load": {"imageDelivery": "load", "registry": "", "context": "kind-try"},
     "delivery-existing": {

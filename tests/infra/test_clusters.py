@@ -15,10 +15,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from ha_counter.platform import common_platform, schedulable_nodes
+from ha_counter.nodes import NodeFilter
+from ha_counter.platform import common_platform
 from ops import preflight, stack_config
 from tests.infra.configs import dev_config
 from tests.infra.program_run import ROOT, run_program
+from tests.ops.clusters import check_cluster
 from tests.tools.in_memory_kube import InMemoryKube
 from tools.errors import CommandError
 
@@ -57,7 +59,7 @@ def preflight_messages(cluster, settings):
     for item in [*nodes(cluster), *storage(cluster)]:
         kube.put(item)
     try:
-        return preflight.check_cluster(stack_config.load("dev", settings), kube)
+        return check_cluster(stack_config.load("dev", settings), kube)
     except CommandError as error:
         return [f"refused: {error}"]
 
@@ -87,8 +89,8 @@ def storage(cluster):
 
 def problems(cluster, settings):
     """Return the reasons for which the deployment does not work on a cluster."""
-    open_nodes = schedulable_nodes(nodes(cluster))
-    objects = made_objects(common_platform(nodes(cluster), "test"), **settings)
+    open_nodes = NodeFilter().usable(nodes(cluster))
+    objects = made_objects(common_platform(nodes(cluster), NodeFilter(), "test"), **settings)
     problems_found = {line for line in preflight_messages(cluster, settings) if line.startswith("refused")}
     levels = {
         each["metadata"]["name"]: POD_SECURITY[each["metadata"]["labels"]["pod-security.kubernetes.io/enforce"]]

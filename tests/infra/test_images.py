@@ -5,6 +5,7 @@ import pytest
 import yaml
 
 from ha_counter.images import load_into_nodes
+from ha_counter.nodes import NodeFilter
 from ha_counter.platform import common_platform, detect_platform, node_selector
 from tests.api_server import write_kubeconfig
 from tests.app.fake_http_server import FakeHttpServer, json_answer
@@ -99,7 +100,7 @@ def cluster(tmp_path):
         if taint:
             nodes[0]["spec"] = {"taints": [{"key": taint, "effect": "NoSchedule"}]}
         server.answers["GET /api/v1/nodes"] = json_answer({"items": nodes})
-        return {"context": "test", "kubeconfig": str(kubeconfig)}
+        return {"context": "test", "kubeconfig": str(kubeconfig), "node_selector": "", "tolerations": ""}
 
     with FakeHttpServer() as server:
         kubeconfig = write_kubeconfig(tmp_path, server.url)
@@ -116,11 +117,18 @@ def test_unschedulable_nodes_do_not_affect_platform(cluster):
     assert detect_platform(cluster("arm64", taint="node.kubernetes.io/not-ready")) == "linux/arm64"
     systems = {"windows": "amd64", "linux": "arm64"}
     nodes = [{"status": {"nodeInfo": {"operatingSystem": os, "architecture": systems[os]}}} for os in systems]
-    assert common_platform(nodes, "test") == "linux/arm64"
+    assert common_platform(nodes, NodeFilter(), "test") == "linux/arm64"
 
 
 def test_cluster_without_nodes_gets_amd64_images(cluster):
     assert detect_platform(cluster()) == "linux/amd64"
+    assert detect_platform(cluster() | {"node_selector": "kubernetes.io/arch=arm64"}) == "linux/arm64"
+
+
+def test_tolerated_nodes_affect_platform(cluster):
+    settings = cluster("amd64", "arm64", taint="dedicated") | {"tolerations": "dedicated"}
+    with pytest.raises(pulumi.RunError, match="are of several architectures"):
+        detect_platform(settings)
 
 
 @pytest.mark.parametrize(

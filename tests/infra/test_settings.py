@@ -38,6 +38,9 @@ def problems_of(**changes):
         ("node_networks", "10.0.0.0/33", 'networks like "10.0.0.0/24,10.0.1.0/24", or "" for all'),
         ("node_networks", "10.0.0.7", 'networks like "10.0.0.0/24,10.0.1.0/24", or "" for all'),
         ("node_networks", "10.0.0.0/255.255.255.0", 'networks like "10.0.0.0/24,10.0.1.0/24", or "" for all'),
+        ("spread", "zone", "preferred or required or zones"),
+        ("node_selector", "pool: db", 'labels like "pool=db,disk=ssd"'),
+        ("tolerations", "dedicated=db:Never", 'taints like "dedicated=db:NoSchedule,spot:NoExecute"'),
         ("kubeconfig", "kubeconfig.yaml", "an absolute path"),
         ("snapshot_export", "nas", "HOST:/PATH, like nas.example.com:/snapshots"),
     ],
@@ -78,6 +81,11 @@ def test_output_is_rejected_as_setting():
             ["etcdImage is not set", "controllerImage is not set"],
         ),
         ({"counter_image": "a/b"}, ["counterImage is 'a/b': it must be empty, since imageDelivery is 'push'"]),
+        ({"spread": "zones", "etcd_members": 1}, ["spread is 'zones': it must be preferred or required"]),
+        (
+            {"node_selector": "kubernetes.io/arch=arm64", "platform": "linux/amd64"},
+            ["platform is 'linux/amd64': it must be 'linux/arm64'"],
+        ),
         ({"snapshot_volume": "export"}, ["snapshotExport is not set"]),
         ({"snapshot_claim": "mine"}, ["snapshotClaim is 'mine': it must be empty, since snapshotVolume is 'server'"]),
         (

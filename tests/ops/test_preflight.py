@@ -4,80 +4,19 @@ from unittest.mock import Mock
 import pytest
 from docker.errors import APIError
 
-from ops import stack_config
 from ops.deployed.retained import stateful_set
 from ops.engine.listing import list_resources
-from ops.preflight import check_cluster, check_config, check_registry
+from ops.preflight import check_config, check_registry
 from ops.stack_config import ENCRYPTED, ENVIRONMENT
-from tests.tools.in_memory_kube import InMemoryKube, claim
+from tests.ops.clusters import check_cluster, cluster, dev, node, problems, storage_class
+from tests.tools.in_memory_kube import claim
 from tools.errors import CommandError
-
-
-def storage_class(name, default):
-    metadata = {"name": name, "annotations": {"storageclass.kubernetes.io/is-default-class": default}}
-    provisioner = "rancher.io/local-path"
-    return {
-        "apiVersion": "storage.k8s.io/v1",
-        "kind": "StorageClass",
-        "metadata": metadata,
-        "provisioner": provisioner,
-    }
-
-
-def node(name, system="Debian GNU/Linux 12 (bookworm)", kubelet="v1.34.0"):
-    info = {"osImage": system, "kubeletVersion": kubelet}
-    return {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "status": {"nodeInfo": info}}
-
-
-def dev(**values):
-    """Return the configuration of the dev stack with other values."""
-    return stack_config.load("dev", {"registry": "localhost:5001", **values})
 
 
 @pytest.fixture
 def kube():
     """Return a cluster with all that the dev stack needs."""
-    kube = InMemoryKube()
-    for number in (1, 2, 3):
-        kube.put(node(f"node{number}"))
-    kube.put(storage_class("standard", "true"))
-    return kube
-
-
-def problems(config, kube):
-    """Return the problems in the error with which a cluster is rejected: all its lines but the first."""
-    with pytest.raises(CommandError) as error:
-        check_cluster(config, kube)
-    return [line.strip() for line in str(error.value).splitlines()[1:]]
-
-
-def test_fewer_than_three_nodes_cause_a_warning(kube):
-    assert check_cluster(dev(), kube) == []
-
-    kube.delete(node("node3"))
-
-    assert check_cluster(dev(), kube) == ["2 node(s): the loss of one can cost etcd its quorum; three survive it"]
-
-
-def test_required_spread_needs_a_node_per_member(kube):
-    def put(name, taint="", provider="aws:///eu-central-1a/i-0123", **labels):
-        taints = [{"key": taint, "effect": "NoSchedule"}] if taint else None
-        spec = {"providerID": provider, "taints": taints}
-        kube.put({**node(name), "metadata": {"name": name, "labels": labels}, "spec": spec})
-
-    config = dev(spread="required")
-    put("node3", taint="node.kubernetes.io/unreachable")
-    assert check_cluster(config, kube) == [], "the node may come back"
-
-    put("node3", taint="node-role.kubernetes.io/control-plane")
-    [crowding] = check_cluster(config, kube)
-    assert crowding.startswith("nodes: 2 can't hold 3 members while spread is 'required'")
-    assert "quorum" in check_cluster(dev(), kube)[0]
-
-    put("node2", provider="kind://docker/ha-counter/ha-counter-worker2")
-    assert problems(config, kube) == [crowding]
-    put("node2", provider="", **{"minikube.k8s.io/name": "minikube"})
-    assert problems(config, kube) == [crowding]
+    return cluster(node("node1"), node("node2"), node("node3"))
 
 
 def test_all_volumes_need_a_storage_class(kube):

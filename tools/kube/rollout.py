@@ -53,7 +53,7 @@ def wait(kube: Kube, item: Object, report: Callable[[str], None], progress: Prog
         live = kube.get(item)
         if live is None:
             raise CommandError(f"{describe(item)}: somebody deleted it while it was rolled out")
-        if _is_rolled_out(live):
+        if is_rolled_out(live):
             return
         ready, idle = _ready(live), progress.idle
         # A pod that gets ready again is no progress. There are many events, so they are read only if it takes long.
@@ -70,11 +70,12 @@ def wait(kube: Kube, item: Object, report: Callable[[str], None], progress: Prog
 def problems(kube: Kube, namespace: str, selector: str) -> Iterator[str]:
     """Yield a message for each workload that is not rolled out, if a reason is known."""
     for live in (live for kind in _KINDS for live in kube.list("apps/v1", kind, namespace, selector)):
-        if not _is_rolled_out(live) and (reasons := "; ".join(_reasons(kube, live))):
+        if not is_rolled_out(live) and (reasons := "; ".join(_reasons(kube, live))):
             yield f"{describe(live)}: {_progress(live)}: {reasons}"
 
 
-def _is_rolled_out(live: Object) -> bool:
+def is_rolled_out(live: Object) -> bool:
+    """Return whether all pods of a workload have its newest revision and are ready."""
     status, wanted = _status(live), live["spec"]["replicas"]
     return all(status.get(name, 0) == wanted for name in ("replicas", "updatedReplicas", "readyReplicas"))
 

@@ -1,0 +1,121 @@
+"""`make move-member`: move a healthy member to the zone and node that the scheduler prefers, while clients count.
+
+A volume can't move, so it is deleted. The member then comes back like any other that has lost its volume.
+"""
+
+import sys
+
+from controller.decision import Rule
+from ha_counter.nodes import HOSTNAME, ZONE, Node
+from ops import placement
+from ops.deployed import cluster_record, retained
+from ops.target import Target, add_arguments, target_of
+from tools.arguments import Parser
+from tools.confirmation import confirm
+from tools.errors import CommandError
+from tools.kube import rollout
+from tools.kube.kube import Object, is_ready
+from tools.steps import Steps
+from tools.waiting import wait_for
+
+
+def move(target: Target, member: int, yes: bool) -> None:
+    """Move the member, and wait until all members vote again.
+
+    Raises CommandError if the move is not safe now, if a wait fails, or if the member lands in no better place.
+    """
+    kube, namespace = target.kube, target.namespace
+    cluster_record.require_member(kube, namespace, member)
+    _require_safe_move(target, member)
+    confirm(
+        f"This moves etcd-{member} in context {target.config['context']}: it stops, its volume is deleted, and it gets "
+        "its data from the other members again. Counting continues, but depends on these members meanwhile.",
+        yes,
+    )
+    _require_safe_move(target, member)  # the user may have taken minutes to answer
+    old_node = placement.read(kube, namespace).member_nodes[member]
+    _delete_and_wait_for_node(target, member)
+    cluster_record.wait_until_healthy(
+        kube, namespace, condition=lambda: is_ready(kube.get(_object("Pod", namespace, f"etcd-{member}")) or {})
+    )
+    _check_new_place(target, member, old_node)
+
+
+def _require_safe_move(target: Target, member: int) -> None:
+    """Raise CommandError unless the others can do without the member, and the scheduler can place it well."""
+    if reason := _blocking_reason(target, member):
+        raise CommandError(f"etcd-{member} was not moved: {reason}")
+
+
+def _blocking_reason(target: Target, member: int) -> str:
+    kube, namespace = target.kube, target.namespace
+    current = placement.read(kube, namespace)
+    if current.size < 3:
+        return "no other members could keep the count meanwhile. Set etcdMembers to 3 first"
+    if not current.prefers_other_zones:
+        return f"the deployed release does not spread members over zones. Run `{target.make_command('up')}` first"
+    status = cluster_record.controller_status(kube, namespace)
+    if status["row"] != Rule.ALL_WELL:
+        return f"all members must be healthy, but the controller says: {status['says']}"
+    # The controller does not mind an update, nor a member that is about to stop.
+    stateful_set = kube.get(retained.stateful_set(namespace))
+    if not (stateful_set and rollout.is_rolled_out(stateful_set)) or len(current.member_nodes) < current.size:
+        return "all members must be ready, but one is starting, stopping or waiting for an update. Try again later"
+    if not current.has_node_for(member):
+        return "no node would accept it. Uncordon or add a node where the setting `spread` allows another member"
+    return ""
+
+
+def _delete_and_wait_for_node(target: Target, member: int) -> None:
+    """Delete the member's claim and pod, and wait until its next pod has a node."""
+    kube, namespace = target.kube, target.namespace
+    pod = _object("Pod", namespace, f"etcd-{member}")
+    old_uid = (kube.get(pod) or pod)["metadata"].get("uid")
+    # The claim comes first, or the next pod would use it. Kubernetes keeps it until the pod has stopped, and the pod
+    # stops only when the controller agrees.
+    kube.delete(_object("PersistentVolumeClaim", namespace, f"data-etcd-{member}"))
+    kube.delete(pod)
+
+    def has_next_pod_a_node() -> bool:
+        live = kube.get(pod)
+        return live is not None and live["metadata"]["uid"] != old_uid and "nodeName" in live["spec"]
+
+    title = f"etcd-{member} stops, and gets a new volume"
+    with Steps([title]).shown() as steps, steps.step(title):
+        wait_for(f"{title}. `{target.make_command('status')}` says why", has_next_pod_a_node)
+
+
+def _check_new_place(target: Target, member: int, old_node: Node) -> None:
+    """Print where the member has landed. Raises CommandError if that is no better than before."""
+    current = placement.read(target.kube, target.namespace)
+    node, crowding = current.member_nodes[member], current.avoidable_crowding()
+    is_crowded = crowding is not None and member in crowding.members
+    if is_crowded or node["metadata"]["name"] == old_node["metadata"]["name"]:
+        raise CommandError(
+            f"etcd-{member} is healthy, but has landed on {_describe(node)}, "
+            f"{'which still has the quorum' if is_crowded else 'where it was before'}. The scheduler found no better "
+            "node with room, or the StorageClass chose for it (`volumeBindingMode` should be WaitForFirstConsumer). To "
+            f"keep the member off this node, run `{target.kubectl_command('cordon', node['metadata']['name'])}` first"
+        )
+    print(f"etcd-{member} has moved from {_describe(old_node)} to {_describe(node)}")
+    placement.print_warning(target)
+
+
+def _describe(node: Node) -> str:
+    return " in ".join(filter(None, (placement.domain_of(node, label) for label in (HOSTNAME, ZONE))))
+
+
+def _object(kind: str, namespace: str, name: str) -> Object:
+    return {"apiVersion": "v1", "kind": kind, "metadata": {"namespace": namespace, "name": name}}
+
+
+def main() -> int:
+    parser = Parser(prog="python -m ops.move_member", description=__doc__)
+    parser.add_argument("--member", type=int, required=True, metavar="N", help="N of pod etcd-N")
+    parser.add_argument("--yes", action="store_true", help="don't ask")
+    add_arguments(parser)
+    return parser.run(lambda arguments: move(target_of(arguments, deletes=True), arguments.member, arguments.yes))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

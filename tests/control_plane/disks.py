@@ -1,0 +1,68 @@
+"""A simulated storage driver, like a cloud's: a disk belongs to a zone, and is attached to one node at a time."""
+
+from contextlib import suppress
+from typing import Any
+
+from kubernetes import client
+from kubernetes.client.exceptions import ApiException
+
+from ha_counter.nodes import HOSTNAME, ZONE
+from ops.preflight import DEFAULT_CLASS
+from tests.control_plane.nodes import Nodes
+
+_DRIVER = "disks.example.com"
+
+# With this annotation of a claim, the scheduler asks for a volume that the pod's node can use.
+_SELECTED_NODE = "volume.kubernetes.io/selected-node"
+
+
+class Disks:
+    """The driver of the default StorageClass. On a node without a zone, a disk belongs to the node.
+
+    Attributes:
+        newest: The name of the newest disk of each claim, by the claim's name.
+    """
+
+    def __init__(self, api: client.ApiClient, nodes: Nodes) -> None:
+        self.newest: dict[str, str] = {}
+        self._core, self._storage, self._nodes = client.CoreV1Api(api), client.StorageV1Api(api), nodes
+        if not self._storage.list_storage_class().items:
+            metadata = {"name": "disks", "annotations": {DEFAULT_CLASS: "true"}}
+            self._storage.create_storage_class(
+                {"metadata": metadata, "provisioner": _DRIVER, "volumeBindingMode": "WaitForFirstConsumer"}
+            )
+
+    def serve(self, namespace: str) -> None:
+        """Create the disks that a namespace's claims wait for, and attach those that Kubernetes asks for."""
+        for claim in self._core.list_namespaced_persistent_volume_claim(namespace).items:
+            name, node = f"disk-{claim.metadata.uid}", (claim.metadata.annotations or {}).get(_SELECTED_NODE)
+            if node and self.newest.get(claim.metadata.name) != name:
+                self._create(name, claim, node)
+                self.newest[claim.metadata.name] = name
+        for attachment in self._storage.list_volume_attachment().items:
+            if not attachment.status.attached:
+                with suppress(ApiException):  # Kubernetes has changed its mind
+                    self._storage.patch_volume_attachment_status(
+                        attachment.metadata.name, {"status": {"attached": True}}
+                    )
+
+    def attached_to(self, claim: str) -> list[str]:
+        """Return the nodes that a claim's disk is attached to."""
+        return [
+            attachment.spec.node_name
+            for attachment in self._storage.list_volume_attachment().items
+            if attachment.spec.source.persistent_volume_name == self.newest[claim] and attachment.status.attached
+        ]
+
+    def _create(self, name: str, claim: Any, node: str) -> None:
+        zone = self._nodes.zones[node]
+        domain = {"key": ZONE if zone else HOSTNAME, "operator": "In", "values": [zone or node]}
+        spec = {
+            "csi": {"driver": _DRIVER, "volumeHandle": name},
+            "capacity": claim.spec.resources.requests,
+            "accessModes": claim.spec.access_modes,
+            "storageClassName": claim.spec.storage_class_name,
+            "claimRef": {"namespace": claim.metadata.namespace, "name": claim.metadata.name, "uid": claim.metadata.uid},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [domain]}]}},
+        }
+        self._core.create_persistent_volume({"metadata": {"name": name}, "spec": spec})

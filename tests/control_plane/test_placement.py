@@ -1,0 +1,158 @@
+"""Deployments in clusters with zones: where their pods run, what `make` says about that, and `make move-member`."""
+
+import re
+import shlex
+
+import pytest
+
+from ops import lost_nodes, move_member, placement, preflight
+from ops.deployed import cluster_record
+from tools.errors import CommandError
+from tools.waiting import wait_for
+
+WORKLOADS = ("counter", "etcd", "etcd-controller", "etcd-backup", "nfs")
+
+
+@pytest.fixture
+def move(stack, members, monkeypatch):
+    """Return a function that does what `make move-member` does."""
+    monkeypatch.setattr(cluster_record, "controller_status", lambda *_: members.controller.status)
+    return lambda member: move_member.move(stack.target(), member, yes=True)
+
+
+def zones_of(stack, workload):
+    """Return the zones of a workload's pods, in alphabetical order. Pending pods have none."""
+    return "".join(sorted(stack.nodes.zones.get(pod.node, "") for pod in stack.pods(workload)))
+
+
+def node_of(stack, member):
+    return next(pod.node for pod in stack.pods("etcd") if pod.name == f"etcd-{member}")
+
+
+def command_in(message):
+    """Return the words of the last command in a message."""
+    return shlex.split(re.findall("`(.*?)`", message)[-1])
+
+
+def member_in(message):
+    """Return the member that the command in a message moves."""
+    make, target, member, *variables = command_in(message)
+    assert [make, target, *variables] == ["make", "move-member", "STACK=dev", "CONTEXT=control-plane"]
+    return int(member.removeprefix("N="))
+
+
+@pytest.mark.parametrize("zones", ["aaaabbc"])
+def test_replicas_stay_spread_through_three_updates(stack):
+    for memory in ("2Gi", "3Gi", "4Gi"):
+        stack.up(counterMemoryLimit=memory)
+        assert zones_of(stack, "counter") == "abc"
+
+
+def test_all_pods_keep_to_the_selected_nodes(new_stack):
+    taint = {"key": "dedicated", "value": "db", "effect": "NoSchedule"}
+    selected = {new_stack.nodes.add(zone, {"pool": "db"}, [taint]) for zone in "abc"}
+    for zone in "abc":
+        new_stack.nodes.add(zone, {"pool": "spot"})
+    with pytest.raises(CommandError, match="nodeSelector is 'pool=db', but no node has these labels and accepts"):
+        preflight.check_cluster(new_stack.target(nodeSelector="pool=db"))
+    settings = {"nodeSelector": "pool=db", "tolerations": "dedicated=db:NoSchedule"}
+    assert preflight.check_cluster(new_stack.target(**settings)) == []
+
+    new_stack.up(**settings)
+
+    assert {pod.node for workload in WORKLOADS for pod in new_stack.pods(workload)} == selected
+    new_stack.nodes.add("d")
+    with pytest.raises(CommandError, match=r"(?s)can use the volume of etcd-0, .* of the snapshots \(data-nfs-0\)"):
+        preflight.check_cluster(new_stack.target(nodeSelector="topology.kubernetes.io/zone=d"))
+
+
+@pytest.mark.parametrize(("zones", "new_zones", "spread"), [("aab", "c", "zones"), (["", ""], [""], "required")])
+def test_suggested_move_repairs_the_placement(stack, members, move, new_zones, spread):
+    assert placement.problems(stack.target()) == [], "the cluster allows no better placement"
+    [new_node] = [stack.nodes.add(zone) for zone in new_zones]
+    [problem] = placement.problems(stack.target())
+    assert "would stop counting, because it has 2 of 3 members" in problem
+    with pytest.raises(CommandError, match="have their volumes there") as refusal:
+        preflight.check_cluster(stack.target(spread=spread))
+    assert member_in(str(refusal.value)) == member_in(problem)
+
+    move(member_in(problem))
+
+    assert node_of(stack, member_in(problem)) == new_node
+    assert placement.problems(stack.target()) == preflight.check_cluster(stack.target(spread=spread)) == []
+    stack.up(spread=spread)
+    assert members.quorums_lost == []
+
+
+def test_move_to_the_same_node_fails(stack, move):
+    with pytest.raises(CommandError, match=f"has landed on node {node_of(stack, 1)} in zone ., where it was before"):
+        move(1)
+
+
+def test_unsafe_move_deletes_nothing(stack, members, move):
+    disks, pods = dict(stack.kubelets.disks.newest), {pod.uid for pod in stack.pods("etcd")}
+    members.is_working = lambda pod: pod.name != "etcd-0"
+    wait_for("the controller notices", lambda: "etcd-0" in members.controller.status["says"])
+    with pytest.raises(CommandError, match=r"etcd-2 was not moved: all members must be healthy, .*: etcd-0"):
+        move(2)
+
+    assert (stack.kubelets.disks.newest, {pod.uid for pod in stack.pods("etcd")}) == (disks, pods)
+    assert "deletionTimestamp" not in stack.kubectl("get", "pvc", "--output=yaml")
+
+
+def test_move_without_a_free_zone_is_refused(stack, move):
+    stack.up(spread="zones")
+    stack.kubectl("cordon", node_of(stack, 2))
+    wait_for("its taint", lambda: len(placement.read(stack.kube, stack.namespace).available_nodes) == 2)
+
+    def is_refused():
+        with pytest.raises(CommandError, match="etcd-2 was not moved") as refusal:
+            move(2)
+        return "no node would accept it" in str(refusal.value)
+
+    wait_for("the refusal, once the controller has seen the end of the update", is_refused)
+
+
+def test_members_grow_and_restart_within_the_zones_limit(stack, members):
+    """The limit grows with the number of members, and a lost zone does not lower it."""
+    stack.up(spread="zones")
+    stack.up(etcdMembers="5")
+    wait_for("five members", lambda: len(members.serving()) == 5)
+    zones = zones_of(stack, "etcd")
+    [smallest] = [node for node, zone in stack.nodes.zones.items() if zones.count(zone) == 1]
+    stack.nodes.lose(smallest)
+    restarted = next(pod for pod in stack.pods("etcd") if pod.node != smallest)
+
+    stack.kubectl("delete", "pod", restarted.name)
+
+    wait_for("four members again", lambda: len(members.serving().keys() - {restarted.uid}) == 4)
+
+
+@pytest.mark.parametrize(
+    ("volume", "workload", "claim"), [("claim", "etcd-backup", "data-etcd-backup-0"), ("server", "nfs", "data-nfs-0")]
+)
+def test_suggested_taint_frees_volume_of_lost_node(new_stack, volume, workload, claim):
+    stack, disks = new_stack, new_stack.kubelets.disks
+    for zone in "abc":
+        stack.nodes.add(zone)
+    stack.up(snapshotVolume=volume)
+    [pod] = stack.pods(workload)
+    wait_for("the disk is attached", lambda: disks.attached_to(claim) == [pod.node])
+    assert lost_nodes.problems(stack.target()) == []
+
+    stack.nodes.lose(pod.node)
+    [problem] = lost_nodes.problems(stack.target())
+    assert f"There is no backup until node {pod.node} is back" in problem, "its zone has no other node"
+
+    other_node = stack.nodes.add(stack.nodes.zones[pod.node])
+    if workload == "etcd-backup":
+        stack.kubectl("delete", "pod", pod.name, "--wait=false")  # as Kubernetes does after 30 s
+        wait_for("the next pod waits for the disk", lambda: "Multi-Attach error" in stack.kubectl("events"))
+    [problem] = lost_nodes.problems(stack.target())
+    assert pod.name in problem
+    assert disks.attached_to(claim) == [pod.node]
+
+    stack.kubectl(*command_in(problem)[1:])
+
+    wait_for("the disk is on the other node", lambda: disks.attached_to(claim) == [other_node])
+    wait_for("nothing is left to do", lambda: lost_nodes.problems(stack.target()) == [])

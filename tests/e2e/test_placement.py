@@ -1,0 +1,44 @@
+"""`make move-member` on the local cluster, each of whose three nodes is a zone."""
+
+import re
+import subprocess
+
+from chaos.clients import incrementing
+from chaos.faults import leader
+from chaos.history import answered, examine
+from ops.deployed.cluster_record import controller_status
+from tests.e2e.commands import CHECKOUT, REQUEST_TIMEOUT, failed_without_waiting, make, run
+from tests.e2e.conftest import CLUSTER
+from tools.kube.kube import Kube
+from tools.waiting import wait_for
+
+
+def test_member_leaves_its_zone_and_returns(system):
+    before, moved = system.fetch_total(), leader(system)
+    node = moved["spec"]["nodeName"]
+    with incrementing(system, clients=10, timeout=REQUEST_TIMEOUT) as answers:
+        wait_for("increments", lambda: len(answered(answers)) > 100)
+        system.kubectl("cordon", node)
+        try:
+            wait_until_all_is_well(system)
+            make("move-member", CLUSTER, N=moved["metadata"]["name"].removeprefix("etcd-"), YES="1")
+        finally:
+            system.kubectl("uncordon", node)
+        [command] = wait_for("the advice", lambda: re.findall("would stop counting.*`(make move-member .*)`", status()))
+        wait_until_all_is_well(system)
+        printed = run([*command.split(), "YES=1"])
+    assert f"to node {node} in zone" in printed
+    wait_for("a good placement", lambda: "All is well" in status())
+    assert failed_without_waiting(answers) == []
+    assert examine(answers, before, system.fetch_total()).problems == []
+
+
+def status():
+    """Return what `make status` prints, whatever its exit code is."""
+    return subprocess.run(["make", "status", f"CLUSTER={CLUSTER}"], cwd=CHECKOUT, capture_output=True, text=True).stdout
+
+
+def wait_until_all_is_well(system):
+    """Wait until the controller, too, has seen that all members are healthy."""
+    kube = Kube(system.layout.name, system.layout.kubeconfig)
+    wait_for("all is well", lambda: controller_status(kube, system.namespace)["row"] == "all_well")

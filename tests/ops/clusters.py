@@ -1,0 +1,59 @@
+"""Clusters in memory, for the checks that `make up` makes before it deploys."""
+
+import pytest
+
+from ha_counter.nodes import ZONE
+from ops import preflight, stack_config
+from ops.target import Target
+from tests.tools.in_memory_kube import InMemoryKube
+from tools.errors import CommandError
+
+
+def storage_class(name, default):
+    return {
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "StorageClass",
+        "metadata": {"name": name, "annotations": {preflight.DEFAULT_CLASS: default}},
+        "provisioner": "rancher.io/local-path",
+    }
+
+
+def node(name, system="Debian GNU/Linux 12 (bookworm)", kubelet="v1.34.0", *, zone="", labels=None, taint="", **spec):
+    return {
+        "apiVersion": "v1",
+        "kind": "Node",
+        "metadata": {"name": name, "labels": (labels or {}) | ({ZONE: zone} if zone else {})},
+        "spec": {"taints": [{"key": taint, "effect": "NoSchedule"}] if taint else None, **spec},
+        "status": {"nodeInfo": {"osImage": system, "kubeletVersion": kubelet}},
+    }
+
+
+def cluster(*objects):
+    """Return a cluster with these objects, and a default StorageClass."""
+    kube = InMemoryKube()
+    for item in (*objects, storage_class("standard", "true")):
+        kube.put(item)
+    return kube
+
+
+def dev(**values):
+    """Return the configuration of the dev stack with other values."""
+    return stack_config.load("dev", {"registry": "localhost:5001", **values})
+
+
+def target_in(kube, config):
+    target = Target(config, None)
+    vars(target)["kube"] = kube  # in place of the cached property's value
+    return target
+
+
+def check_cluster(config, kube):
+    """Return the warnings about a cluster. Raises CommandError if it is rejected."""
+    return preflight.check_cluster(target_in(kube, config))
+
+
+def problems(config, kube):
+    """Return the problems in the error with which a cluster is rejected: all its lines but the first."""
+    with pytest.raises(CommandError) as error:
+        check_cluster(config, kube)
+    return [line.strip() for line in str(error.value).splitlines()[1:]]

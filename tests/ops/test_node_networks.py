@@ -1,0 +1,51 @@
+import re
+
+import pytest
+
+from tests.ops.clusters import check_cluster, cluster, dev, node
+
+FLANNEL = "flannel.alpha.coreos.com/backend-type"
+
+
+def nodes_with(annotations):
+    """Return a cluster of three nodes with IPv4 and IPv6. In the annotations' values, {} is the node's number."""
+    nodes = [node(f"node{number}", podCIDRs=[f"10.42.{number}.0/24", f"fd42:{number}::/64"]) for number in (1, 2, 3)]
+    for number, each in enumerate(nodes, start=1):
+        each["metadata"]["annotations"] = {key: value.format(number) for key, value in annotations.items()}
+        addresses = [("ExternalIP", f"192.0.2.{number}"), ("InternalIP", f"10.0.0.{number}"), ("InternalIP", "fd00::1")]
+        each["status"]["addresses"] = [{"type": type_, "address": address} for type_, address in addresses]
+    return cluster(*nodes)
+
+
+@pytest.mark.parametrize(
+    ("annotations", "tunnel"),
+    [
+        ({FLANNEL: "vxlan"}, "10.42.{}.0"),
+        ({FLANNEL: "wireguard"}, "10.42.{}.0"),
+        ({FLANNEL: "vxlan", "projectcalico.org/IPv4IPIPTunnelAddr": "10.42.{}.1"}, "10.42.{}.0"),
+        ({"projectcalico.org/IPv4IPIPTunnelAddr": "192.168.{}.64"}, "192.168.{}.64"),
+        (
+            {"projectcalico.org/IPv4VXLANTunnelAddr": "10.1.{}.0", "projectcalico.org/IPv6VXLANTunnelAddr": "fd1::{}"},
+            "10.1.{}.0",
+        ),
+    ],
+)
+def test_warning_has_the_tunnels_single_addresses(annotations, tunnel):
+    kube = nodes_with(annotations)
+
+    [warning] = check_cluster(dev(nodeNetworks="10.0.0.0/24"), kube)
+
+    [suggested] = re.findall("set it to '(.*)'", warning)
+    assert suggested.split(",") == ["10.0.0.0/24", *(f"{tunnel.format(number)}/32" for number in (1, 2, 3))]
+    assert check_cluster(dev(nodeNetworks=suggested), kube) == []
+    assert check_cluster(dev(nodeNetworks="10.0.0.0/24", snapshotVolume="claim"), kube) == []
+    assert check_cluster(dev(), kube) == []
+
+
+@pytest.mark.parametrize("annotations", [{}, {FLANNEL: "host-gw"}, {"projectcalico.org/IPv4Address": "10.0.0.{}/24"}])
+def test_nodes_without_tunnels_need_only_their_addresses(annotations):
+    kube = nodes_with(annotations)
+
+    assert check_cluster(dev(nodeNetworks="10.0.0.0/24"), kube) == []
+    [warning] = check_cluster(dev(nodeNetworks="10.0.0.0/31"), kube)
+    assert "set it to '10.0.0.0/31,10.0.0.2/32,10.0.0.3/32'" in warning
