@@ -83,15 +83,20 @@ def _hang(system: System, pods: list[Pod], seconds: float) -> None:
         time.sleep(seconds)
 
 
-def _roll(system: System, workload: str) -> None:
-    system.kubectl("rollout", "restart", workload)
-    system.kubectl("rollout", "status", workload, f"--timeout={_ROLLOUT_TIMEOUT:.0f}s")
+def _roll_replicas(system: System) -> None:
+    system.kubectl("rollout", "restart", "deployment/counter-deployment")
+    system.kubectl("rollout", "status", "deployment/counter-deployment", f"--timeout={_ROLLOUT_TIMEOUT:.0f}s")
 
 
-def _roll_while_some_hang(system: System, *members: int) -> None:
-    """Replace all members' pods, as an update does, while some hang. Kubernetes would replace the lowest ones last."""
-    with processes.stopped(system, *(pod for pod in system.pods("etcd") if _number(pod) in members)):
-        _roll(system, "statefulset/etcd")
+def _roll_members(system: System, hanging: Sequence[int] = ()) -> None:
+    """Replace all members' pods, as an update does. Meanwhile, the first pods of some members hang."""
+    with processes.stopped(system, *(pod for pod in system.pods("etcd") if _number(pod) in hanging)):
+        generation = system.kubectl(
+            "rollout", "restart", "statefulset/etcd", "--output=jsonpath={.metadata.generation}"
+        )
+        for field, value in {"observedGeneration": generation, "updatedReplicas": 3, "readyReplicas": 3}.items():
+            condition = f"--for=jsonpath={{.status.{field}}}={value}"
+            system.kubectl("wait", "statefulset/etcd", condition, f"--timeout={_ROLLOUT_TIMEOUT:.0f}s")
 
 
 def _number(member: Pod) -> int:
@@ -209,7 +214,7 @@ FAULTS = (
     Fault("replica-killed", "a replica is killed", lambda it: _kill(it, _committer(it)), max_gap=1),
     # Longer than its lease, so that the replica loses its receipt.
     Fault("replica-hangs", "a replica hangs for 20 s", lambda it: _hang(it, [_committer(it)], 20), max_gap=1),
-    Fault("counter-rolled", "the counter is rolled", lambda it: _roll(it, "deployment/counter-deployment"), 1, 0),
+    Fault("counter-rolled", "the counter is rolled", _roll_replicas, max_gap=1, max_errors=0),
     Fault("node-cut", "a node is cut off for 15 s", _cut_node, max_gap=None),
     Fault("zone-cut", "the leader's zone is cut off for 2 min", lambda it: _cut_zone(it, leader(it)), max_gap=None),
     Fault(
@@ -218,10 +223,10 @@ FAULTS = (
         lambda it: _cut_zone(it, it.ready_pods("etcd-controller")[0]),
         max_gap=None,
     ),
-    Fault("etcd-rolled", "etcd is rolled", lambda it: _roll(it, "statefulset/etcd"), max_gap=1),
-    Fault("rolled-with-one-hanging", "etcd is rolled, a member hangs", lambda it: _roll_while_some_hang(it, 0), 3),
+    Fault("etcd-rolled", "etcd is rolled", _roll_members, max_gap=1),
+    Fault("rolled-with-one-hanging", "etcd is rolled, a member hangs", lambda it: _roll_members(it, [0]), 3),
     # Kubernetes needs up to 24 s to notice that the two are not ready, and their pods need 10 s to end.
-    Fault("rolled-with-two-hanging", "etcd is rolled, two hang", lambda it: _roll_while_some_hang(it, 0, 1), 60),
+    Fault("rolled-with-two-hanging", "etcd is rolled, two hang", lambda it: _roll_members(it, [0, 1]), 60),
     # The gaps may be as long as when a member hangs or the leader is killed. Besides, a new member must vote in time.
     # Mostly etcd lets it serve clients only seven seconds after it has all data, because it waits for an entry that
     # came with the Raft snapshot (`publishV3` in etcd's source).

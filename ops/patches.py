@@ -9,6 +9,7 @@ from pathlib import Path
 
 from local.cluster import binaries
 from local.cluster.images import DOCKERFILE, dockerfile_image
+from ops.stack_config import PROJECT_FOLDER
 from tools import etcd_programs
 from tools.commands import run
 from tools.errors import exit_code
@@ -21,8 +22,14 @@ KUBERNETES = {
     "github.com/coredns/coredns": "github.com/coredns/coredns",
     "github.com/cloudnativelabs/kube-router/v2": "github.com/cloudnativelabs/kube-router/",
 }
+# The tests' StatefulSet controller, which should be of Kubernetes' newest minor version.
+NEWEST_KUBERNETES = PROJECT_FOLDER / "tests/control_plane/newest_kubernetes"
 # By the folder of the go.mod.
-FAMILIES = {etcd_programs.MODULE: ETCD, binaries.MODULE: ETCD | KUBERNETES}
+FAMILIES = {
+    etcd_programs.MODULE: ETCD,
+    binaries.MODULE: ETCD | KUBERNETES,
+    NEWEST_KUBERNETES: {"k8s.io/kubernetes": "k8s.io/"},
+}
 
 
 def images(upgrade: bool) -> None:
@@ -41,7 +48,8 @@ def images(upgrade: bool) -> None:
 def go(upgrade: bool) -> None:
     for folder, families in FAMILIES.items():
         if not upgrade:
-            print(_go(folder, "list", "-m", "-u", *families), end="")
+            for line in _go(folder, "list", "-m", "-u", *families).splitlines():
+                print(f"{folder.relative_to(PROJECT_FOLDER)}: {line}")
             continue
         file = folder / "go.mod"
         for module, family in families.items():

@@ -14,7 +14,8 @@ from service import versions
 
 def decide(record: Record, facts: Facts, token: str) -> Decision:
     """Return what to do now. `token` must be random, because it identifies the cluster of a new epoch."""
-    decision = _add_rollout(_hold_back_older_etcd(_decide(record, facts, token), facts), facts)
+    decision = _hold_back_older_etcd(_decide(record, facts, token), facts)
+    decision = _add_update(_allow_stops(decision, facts), facts)
     problems = (
         f"etcd-{member}: {member_facts.problem}"
         for member, member_facts in facts.members.items()
@@ -41,28 +42,30 @@ def _hold_back_older_etcd(decision: Decision, facts: Facts) -> Decision:
     return replace(decision, message=f"{message}; {decision.message}", orders=orders, is_urgent=True)
 
 
-def _add_rollout(decision: Decision, facts: Facts) -> Decision:
-    """Have an update replace the members that are down first, and decide which members may stop."""
-    restarted = {action.member for action in decision.actions if isinstance(action, DeletePod)}
-    updated_first = rollout.members_to_update_first(facts) - restarted
-    allowed_to_stop = facts.asking_to_stop & (restarted | rollout.members_allowed_to_stop(facts))
-    messages = [decision.message]
-    if updated_first:
-        messages.append(f"updating first what is down: {pod_names(updated_first)}")
+def _allow_stops(decision: Decision, facts: Facts) -> Decision:
+    """Decide which of the members that ask to stop may do so."""
+    allowed_to_stop = facts.asking_to_stop & (decision.restarted | rollout.members_allowed_to_stop(facts))
+    message = decision.message
     if delayed := facts.asking_to_stop - allowed_to_stop:
-        messages.append(f"delaying the stop of {pod_names(delayed)} until another member is back")
+        message += f"; delaying the stop of {pod_names(delayed)} until another member is back"
+    return replace(decision, message=message, allowed_to_stop=allowed_to_stop)
+
+
+def _add_update(decision: Decision, facts: Facts) -> Decision:
+    """Replace the pod of the next outdated member, unless the decision replaces a pod already."""
+    outdated = facts.kubernetes.rollout.outdated
+    if not outdated:
+        return decision
+    member = None if decision.restarted else rollout.member_to_update(facts, starting=decision.orders.keys())
+    if member is None:
+        return replace(decision, message=f"{decision.message}; not yet updated: {pod_names(outdated)}")
+    is_down = member not in facts.serving | facts.kubernetes.rollout.ready
+    deletion = DeletePod(member, facts.kubernetes.pod_uids[member], rollout.GRACE_SECONDS if is_down else None)
     return replace(
         decision,
-        message="; ".join(messages),
-        orders={member: order for member, order in decision.orders.items() if member not in updated_first},
-        actions=(
-            *decision.actions,
-            *(
-                DeletePod(member, facts.kubernetes.pod_uids[member], rollout.GRACE_SECONDS)
-                for member in sorted(updated_first)
-            ),
-        ),
-        allowed_to_stop=allowed_to_stop,
+        message=f"{decision.message}; updating etcd-{member}",
+        orders={other: order for other, order in decision.orders.items() if other != member},
+        actions=(*decision.actions, deletion),
     )
 
 

@@ -94,6 +94,11 @@ class Decision:
     def has_effects(self) -> bool:
         return bool(self.orders or self.changes or self.actions)
 
+    @property
+    def restarted(self) -> frozenset[int]:
+        """The members whose pods are deleted."""
+        return frozenset(action.member for action in self.actions if isinstance(action, DeletePod))
+
 
 def pod_names(members: Iterable[int]) -> str:
     """Return the names of members' pods, for a sentence."""

@@ -71,7 +71,6 @@ class Rollout:
 
     ready: frozenset[int] = frozenset()
     outdated: frozenset[int] = frozenset()  # an update has yet to replace their pods
-    updated: frozenset[int] = frozenset()  # their pods are of the StatefulSet's newest revision
     terminating: frozenset[int] = frozenset()  # their pods are being deleted
     on_lost_nodes: frozenset[int] = frozenset()  # Kubernetes gets no answer from their nodes
 
@@ -114,6 +113,11 @@ class Facts:
             for listed in listed_members
             if listed.member is not None and listed.is_voter and listed.is_healthy
         )
+
+    @property
+    def voter_count(self) -> int:
+        """The number of members that vote, healthy or not. It is 0 if no quorum answers."""
+        return sum(listed.is_voter for listed in self.quorum.listed_members) if self.quorum is not None else 0
 
     @property
     def waiting(self) -> set[int]:

@@ -189,18 +189,17 @@ class KubernetesApi:
 
 
 def _parse_rollout(stateful_set: Any, pods: Mapping[int, Any]) -> Rollout:  # noqa: ANN401  # the client has no types
-    newest_revision, strategy = stateful_set.status.update_revision, stateful_set.spec.update_strategy
-    updated = {member for member, pod in pods.items() if pod.metadata.labels.get(_REVISION_LABEL) == newest_revision}
-    # People can exclude some members from updates (`partition`), or all of them (`OnDelete`).
-    first_updated = strategy.rolling_update.partition or 0 if strategy.type == "RollingUpdate" else MAX_MEMBERS
+    revisions = {member: pod.metadata.labels.get(_REVISION_LABEL) for member, pod in pods.items()}
+    # Until Kubernetes has seen the newest template, the status names the revision of an earlier one.
+    is_current = stateful_set.status.observed_generation == stateful_set.metadata.generation
+    newest_revision = stateful_set.status.update_revision
     conditions = {
         member: {condition.type for condition in pod.status.conditions or [] if condition.status == "True"}
         for member, pod in pods.items()
     }
     return Rollout(
         ready=frozenset(member for member, met in conditions.items() if "Ready" in met),
-        outdated=frozenset(member for member in pods if member >= first_updated and member not in updated),
-        updated=frozenset(updated),
+        outdated=frozenset(member for member in pods if is_current and revisions[member] != newest_revision),
         terminating=frozenset(member for member, pod in pods.items() if pod.metadata.deletion_timestamp is not None),
         # On a lost node, Kubernetes changes only `Ready` of the pods: MarkPodsNotReady in package controller/util/node.
         on_lost_nodes=frozenset(

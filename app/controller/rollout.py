@@ -1,11 +1,12 @@
-"""Rules that keep the quorum if a member is down while Kubernetes replaces the members' pods, as for an update.
+"""Rules that keep the quorum while the members' pods are replaced.
 
-Kubernetes replaces the pods of a StatefulSet from the highest number down, whether or not another one is down. Hence
-two rules:
-
-- The pods of members that are down are replaced first. That costs nothing, and the update may repair them.
-- If the quorum needs a member that Kubernetes has asked to stop, this member serves until another one is back.
+- The controller updates the members, one at a time. Kubernetes knows nothing of quorums, and so updates none: the
+  StatefulSet's strategy is `OnDelete`.
+- People and `kubectl drain` delete pods, too. So if the quorum needs a member that is asked to stop, this member serves
+  until another one is back.
 """
+
+from collections.abc import Collection
 
 from controller.facts import Facts
 
@@ -13,20 +14,30 @@ from controller.facts import Facts
 GRACE_SECONDS = 10
 
 
-def members_to_update_first(facts: Facts) -> frozenset[int]:
-    """Return the members that are down and whose pods an update has yet to replace.
+def member_to_update(facts: Facts, starting: Collection[int]) -> int | None:
+    """Return the member whose pod an update replaces now, or None if none is outdated, or if the update has to wait.
 
-    Kubernetes and etcd must agree that a member is down. A probe may fail although a member serves, and etcd knows no
-    healthy member while it elects a leader. Whether a member on a lost node still serves is unknown.
+    `starting` are the members that get an order now. Whether a member on a lost node still serves is unknown, so it is
+    neither replaced nor waited for.
     """
-    rollout = facts.kubernetes.rollout
-    unknown = rollout.terminating | rollout.on_lost_nodes
-    answering = {
-        member for member, member_facts in facts.members.items() if member_facts.pod_uid
-    } - facts.kubernetes.crashing
-    if rollout.updated - answering - unknown:
-        return frozenset()  # the update itself may be at fault, and must not spread
-    return rollout.outdated - rollout.ready - facts.serving - unknown
+    rollout, serving = facts.kubernetes.rollout, facts.serving
+    members = set(range(facts.kubernetes.replicas)) - rollout.on_lost_nodes
+    # A member without a pod counts as updated, because Kubernetes may be rejecting its new pod.
+    outdated, updated, stopping = members & rollout.outdated, members - rollout.outdated, members & rollout.terminating
+    if stopping - serving or not all(_works(member, facts, starting) for member in updated):
+        return None  # the update itself may be at fault, and must not spread
+
+    # Members that are down come first. That costs nothing, and the update may repair them. Kubernetes and etcd must
+    # agree, because a probe may fail although a member serves, and etcd knows no healthy member during an election.
+    if down := outdated - rollout.ready - serving:
+        return min(down)
+
+    if stopping or updated - (serving & rollout.ready) or facts.voter_count != facts.kubernetes.members_wanted:
+        return None
+    staying = serving - rollout.terminating
+    spare = [member for member in outdated if facts.voter_count == 1 or _is_quorum(staying - {member}, facts)]
+    # The leader comes last, so that etcd gets a new leader only once.
+    return min(spare, key=lambda member: (member == facts.leader, member), default=None)
 
 
 def members_allowed_to_stop(facts: Facts) -> frozenset[int]:
@@ -39,11 +50,25 @@ def members_allowed_to_stop(facts: Facts) -> frozenset[int]:
         return asking  # no other member will take over, however long they wait
     if facts.quorum is None:
         return asking - ready  # ready members were a quorum a moment ago, and may only be electing a leader
-    voters = sum(entry.is_voter for entry in facts.quorum.listed_members)
     serving = facts.serving - (facts.kubernetes.rollout.terminating - asking)
     allowed = set()
     for member in sorted(asking):
-        if 2 * len(serving - {member}) > voters or member not in serving | ready:
+        if _is_quorum(serving - {member}, facts) or member not in serving | ready:
             serving -= {member}
             allowed.add(member)
     return frozenset(allowed)
+
+
+def _works(member: int, facts: Facts, starting: Collection[int]) -> bool:
+    """Return whether a member works as well as it can without the others, which may all be down.
+
+    It does if its etcd runs, or if it has never failed and only waits for data.
+    """
+    member_facts = facts.members.get(member)
+    if member_facts is None or not member_facts.pod_uid:
+        return False
+    return not member_facts.is_waiting or not (member in starting or member in facts.kubernetes.last_failures)
+
+
+def _is_quorum(members: Collection[int], facts: Facts) -> bool:
+    return 2 * len(members) > facts.voter_count

@@ -109,11 +109,11 @@ def _rules(endpoints: Endpoints, record: core.ConfigMap) -> list[rbac.PolicyRule
         _rule("", "configmaps", ["get", "update"], [record.metadata.name]),
         # To read how many members are wanted.
         _rule("", "configmaps", ["get"], [endpoints.config_map]),
-        # A running member never asks the controller again. To make it ask, the controller deletes its pod.
+        # To update a member, or to make one that runs ask for an order again, the controller deletes its pod.
         _rule("", "pods", ["get", "delete"], [f"etcd-{member}" for member in members]),
         # To delete the volumes of removed members.
         _rule("", "persistentvolumeclaims", ["get", "delete"], [f"data-etcd-{member}" for member in members]),
-        # To read whether a rollout is in progress, and how many pods there are.
+        # To read the newest revision, and how many pods there are.
         _rule("apps", "statefulsets", ["get"], ["etcd"]),
         # To add a pod before its member joins etcd, and to remove a pod after its member has left.
         _rule("apps", "statefulsets/scale", ["patch"], ["etcd"]),

@@ -12,6 +12,7 @@ from ha_counter.pods import TLS_FOLDER, env_from_cpu_limit, env_from_pod, http_p
 from ha_counter.settings import HaCounterArgs, parse_quantity
 from ha_counter.shared import PORTS, SharedArgs, Workload, labels
 from ha_counter.spread import spread_members
+from ha_counter.update_strategy import migration_hooks
 from ha_counter.workloads import SKIP_AWAIT, make_disruption_budget, rollout_timeouts, service_ports, volume_claim
 
 _LABELS = labels(Workload.ETCD, "database")
@@ -21,6 +22,14 @@ _PORTS = PORTS[Workload.ETCD]
 # for etcd itself.
 _GRACE_SECONDS = 120
 
+# With the strategy `OnDelete`, Pulumi would wait only until the pods are ready, which the outdated ones are.
+_WAIT_UNTIL_UPDATED = {
+    "pulumi.com/waitFor": (
+        "jsonpath={[?@.updatedReplicas == $.spec.replicas && @.readyReplicas == $.spec.replicas"
+        " || $.spec.replicas == 0]}"
+    )
+}
+
 
 class EtcdCluster(pulumi.ComponentResource):
     """An etcd cluster inside Kubernetes.
@@ -28,7 +37,7 @@ class EtcdCluster(pulumi.ComponentResource):
     Member N is pod `etcd-N`; the others and all clients know it as `etcdN`, the name of its Service.
 
     Attributes:
-        stateful_set: The StatefulSet. Pulumi has created it once all members are ready.
+        stateful_set: The StatefulSet. Pulumi is done with it once all members are updated and ready.
     """
 
     def __init__(self, shared: SharedArgs, controller: Controller, backup: Backup | None) -> None:
@@ -39,13 +48,16 @@ class EtcdCluster(pulumi.ComponentResource):
         services = [self._service("etcd"), *(self._service(name, pod) for pod, name in enumerate(MEMBER_NAMES))]
         self.stateful_set = apps.StatefulSet(
             "etcd",
-            metadata=shared.metadata(_LABELS, "etcd"),
+            metadata=shared.metadata(_LABELS, "etcd", _WAIT_UNTIL_UPDATED),
             # Kubernetes can't change service_name, pod_management_policy, selector and volume_claim_templates later:
             # the whole StatefulSet would have to be replaced, which is an outage.
             spec=apps.StatefulSetSpecArgs(
                 service_name="etcd",
                 # OrderedReady would never get past the first pod, which is not ready without the others.
                 pod_management_policy="Parallel",
+                # The controller replaces outdated pods (app/controller/rollout.py). Kubernetes 1.37 would replace all
+                # that are not ready at once, and none is ready while the quorum is lost for a moment.
+                update_strategy=apps.StatefulSetUpdateStrategyArgs(type="OnDelete"),
                 # Only the initial number: later the controller scales the StatefulSet.
                 replicas=shared.settings["etcd_members"],
                 selector=LabelSelectorArgs(match_labels=Workload.ETCD.selector),
@@ -65,6 +77,7 @@ class EtcdCluster(pulumi.ComponentResource):
                     controller.service,
                 ],
                 ignore_changes=["spec.replicas"],
+                hooks=migration_hooks(shared.settings),
                 custom_timeouts=rollout_timeouts(shared.settings["etcd_members"], max_stop_seconds=_GRACE_SECONDS),
             ),
         )

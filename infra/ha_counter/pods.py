@@ -91,6 +91,8 @@ def pod_template(
         readiness_probe=readiness,
         liveness_probe=liveness,
         lifecycle=core.LifecycleArgs(pre_stop=pre_stop) if pre_stop else None,
+        # The pod's status gets the end of the log if the container fails, so that `make up` can say why.
+        termination_message_policy="FallbackToLogsOnError",
         volume_mounts=all_mounts or None,
         resources=core.ResourceRequirementsArgs(
             requests={

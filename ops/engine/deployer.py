@@ -82,6 +82,8 @@ class Deployer(ResourceHandler):
                 change.action = "made"
                 live = _plan_new(wanted) if self.dry_run else self.kube.apply(wanted, objects.FIELD_MANAGER)
             else:
+                for hook in options.hooks.before_update:  # only the apply shows whether there is an update
+                    self.call_hook(hook, resource, None, before)
                 wanted = _keep_ignored_fields(wanted, before, options.ignoreChanges)
                 live = self.kube.apply(wanted, objects.FIELD_MANAGER, dry_run=self.dry_run)
                 change.differences = differences(before, live, secret=wanted["kind"] == "Secret")

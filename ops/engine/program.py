@@ -86,8 +86,10 @@ class ResourceHandler(ABC):
         if self.failure:
             raise self.failure
 
-    def call_hook(self, name: str, resource: Resource, before: Json | None) -> None:
+    def call_hook(self, name: str, resource: Resource, before: Json | None, live: Json | None = None) -> None:
         """Call a hook of the program with a resource's new inputs, before they are applied.
+
+        `before` are the resource's previous inputs, and `live` are its outputs until now.
 
         In a dry run, the hook is called only if it is meant for dry runs, too. Raises CommandError if the hook fails.
         """
@@ -97,6 +99,8 @@ class ResourceHandler(ABC):
         request = ResourceHookRequest(name=resource.name, type=resource.type, new_inputs=resource.options.object)
         if before is not None:
             request.old_inputs.update(before)
+        if live is not None:
+            request.old_outputs.update(live)
         with grpc.insecure_channel(hook.callback.target) as channel:
             call = CallbackInvokeRequest(token=hook.callback.token, request=request.SerializeToString())
             answer = ResourceHookResponse.FromString(CallbacksStub(channel).Invoke(call).response)

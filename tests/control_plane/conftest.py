@@ -31,9 +31,16 @@ def programs():
     return go_module.build(binaries.toolchain(), lambda state: safe_print(f"building Kubernetes: {state}"))
 
 
+@pytest.fixture(scope="module")
+def stateful_set_controller():
+    """A program that replaces Kubernetes' StatefulSet controller, or None. Modules may override it."""
+
+
 @pytest.fixture(scope="module")  # the tests on a local cluster need its memory
-def kubeconfig(programs, tmp_path_factory):
-    with control_plane.running(programs, tmp_path_factory.mktemp("control-plane")) as kubeconfig:
+def kubeconfig(programs, stateful_set_controller, tmp_path_factory):
+    with control_plane.running(
+        programs, tmp_path_factory.mktemp("control-plane"), stateful_set_controller
+    ) as kubeconfig:
         yield kubeconfig
 
 
@@ -85,8 +92,9 @@ def kubernetes_api(stack, monkeypatch):
 
 
 @pytest.fixture
-def members(stack, kubernetes_api):
-    """The members of `stack`, while the controller runs."""
+def members(stack, kubernetes_api, monkeypatch):
+    """The members of `stack`, while the controller runs. It does not slow down while all is well."""
+    monkeypatch.setattr("controller.controller._IDLE_INTERVAL", 0)
     members = Members(stack, kubernetes_api)
     with members.running():
         wait_for("all is well", lambda: members.controller.status["says"] == "all is well")

@@ -15,7 +15,7 @@ from tools.waiting import wait_for
 # The context in the kubeconfig.
 CONTEXT = "control-plane"
 
-# The controllers that make, replace and delete pods, and what these need.
+# The controllers that make, replace and delete pods, and what these need. That of StatefulSets is added later.
 _CONTROLLERS = (
     "deployment-controller",
     "disruption-controller",
@@ -28,7 +28,6 @@ _CONTROLLERS = (
     "pod-garbage-collector-controller",
     "replicaset-controller",
     "serviceaccount-controller",
-    "statefulset-controller",
     "taint-eviction-controller",
 )
 
@@ -37,10 +36,10 @@ _TOKEN = "administrator"
 
 
 @contextmanager
-def running(binaries: Path, folder: Path) -> Iterator[Path]:
+def running(binaries: Path, folder: Path, stateful_set_controller: Path | None) -> Iterator[Path]:
     """Run the control plane while the block runs, and yield its kubeconfig. The folder gets the logs and all data.
 
-    Raises CommandError if the API server does not answer.
+    `stateful_set_controller` replaces the built-in one. Raises CommandError if the API server does not answer.
     """
     ports = unused_ports()
     etcd, peer, port = next(ports), next(ports), next(ports)
@@ -51,7 +50,7 @@ def running(binaries: Path, folder: Path) -> Iterator[Path]:
     run(["openssl", "genrsa", "-out", folder / "accounts.key", "2048"])
     with ExitStack() as programs:
 
-        def start(program: str, *options: str) -> None:
+        def start(program: str | Path, *options: str) -> None:
             programs.enter_context(_started(binaries / program, options, folder))
 
         start(
@@ -84,10 +83,15 @@ def running(binaries: Path, folder: Path) -> Iterator[Path]:
         )
         as_client = (f"--kubeconfig={kubeconfig}", "--secure-port=0", "--leader-elect=false", "--kube-api-qps=1000")
         start("kube-scheduler", *as_client)
+        controllers = [*_CONTROLLERS]
+        if stateful_set_controller:
+            start(stateful_set_controller, str(kubeconfig))
+        else:
+            controllers.append("statefulset-controller")
         start(
             "kube-controller-manager",
             *as_client,
-            f"--controllers={','.join(_CONTROLLERS)}",
+            f"--controllers={','.join(controllers)}",
             "--node-monitor-grace-period=24h",  # nodes send no heartbeats, and a test says when one is lost
             "--flex-volume-plugin-dir=volume-plugins",  # it would make one in /usr
         )

@@ -1,5 +1,6 @@
 """Simulated kubelets. A thread reports to the API server what they would about the pods on their nodes."""
 
+import json
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -13,6 +14,7 @@ from kubernetes.client.exceptions import ApiException
 
 from tests.control_plane.disks import Disks
 from tests.control_plane.nodes import Nodes
+from tools.kube.kube import Object, is_ready
 
 # Seconds between two passes through all pods.
 _INTERVAL = 0.1
@@ -89,12 +91,15 @@ class Kubelets:
                     if error.status not in _OUTDATED:
                         raise
 
-    def _list(self) -> list[Any]:
-        return [live for namespace in self._namespaces for live in self._core.list_namespaced_pod(namespace).items]
+    def _list(self) -> list[Object]:
+        """Return all pods as plain JSON. The client would need most of a processor to make objects of them."""
+        answers = (self._core.list_namespaced_pod(each, _preload_content=False) for each in self._namespaces)
+        return [live for answer in answers for live in json.loads(answer.data)["items"]]
 
-    def _serve(self, live: Any, pod: Pod) -> None:
+    def _serve(self, live: Object, pod: Pod) -> None:
         if not pod.node:
             return
+        passes_probe = self.readiness_probe(pod)  # first, because a node that is lost meanwhile reports nothing
         if pod.node in self._nodes.lost:
             if pod.is_ready:
                 # Kubernetes changes only `Ready`: MarkPodsNotReady in its pkg/controller/util/node/controller_utils.go
@@ -102,39 +107,41 @@ class Kubelets:
         elif pod.is_terminating and self._has_stopped(live, pod):
             only_this = client.V1Preconditions(uid=pod.uid)
             options = client.V1DeleteOptions(grace_period_seconds=0, preconditions=only_this)
-            self._core.delete_namespaced_pod(pod.name, live.metadata.namespace, body=options)
+            self._core.delete_namespaced_pod(pod.name, live["metadata"]["namespace"], body=options)
         else:
-            self._report(live, pod, self.readiness_probe(pod))
+            self._report(live, pod, passes_probe)
 
-    def _has_stopped(self, live: Any, pod: Pod) -> bool:
+    def _has_stopped(self, live: Object, pod: Pod) -> bool:
         if pod.uid not in self._hooks:
             # If the test has failed, a hook may wait forever. Therefore nothing waits for its thread.
             self._hooks[pod.uid] = threading.Thread(target=self.pre_stop_hook, args=(pod,), daemon=True)
             self._hooks[pod.uid].start()
         # This is the end of the grace period, with the part of a second cut off.
-        end = live.metadata.deletion_timestamp + timedelta(seconds=1)
+        end = datetime.fromisoformat(live["metadata"]["deletionTimestamp"]) + timedelta(seconds=1)
         return not self._hooks[pod.uid].is_alive() or datetime.now(UTC) > end
 
-    def _report(self, live: Any, pod: Pod, is_ready: bool) -> None:
+    def _report(self, live: Object, pod: Pod, passes_probe: bool) -> None:
         """Report that a pod runs, and whether it is ready, unless the API server knows that already."""
-        if live.status.phase == "Running" and pod.is_ready == is_ready:
+        if live["status"]["phase"] == "Running" and pod.is_ready == passes_probe:
             return
         containers = [
             {
-                "name": container.name,
-                "image": container.image,
-                "imageID": container.image,
-                "ready": is_ready,
+                "name": container["name"],
+                "image": container["image"],
+                "imageID": container["image"],
+                "ready": passes_probe,
                 "restartCount": 0,
-                "state": {"running": {"startedAt": live.metadata.creation_timestamp.isoformat()}},
+                "state": {"running": {"startedAt": live["metadata"]["creationTimestamp"]}},
             }
-            for container in live.spec.containers
+            for container in live["spec"]["containers"]
         ]
-        conditions = _conditions(is_ready, "ContainersReady", "Ready")
+        conditions = _conditions(passes_probe, "ContainersReady", "Ready")
         self._patch_status(live, {"phase": "Running", "conditions": conditions, "containerStatuses": containers})
 
-    def _patch_status(self, live: Any, status: dict[str, Any]) -> None:
-        self._core.patch_namespaced_pod_status(live.metadata.name, live.metadata.namespace, {"status": status})
+    def _patch_status(self, live: Object, status: dict[str, Any]) -> None:
+        self._core.patch_namespaced_pod_status(
+            live["metadata"]["name"], live["metadata"]["namespace"], {"status": status}
+        )
 
 
 def _conditions(is_met: bool, *types: str) -> list[dict[str, str]]:
@@ -142,15 +149,15 @@ def _conditions(is_met: bool, *types: str) -> list[dict[str, str]]:
     return [{"type": type_, "status": str(is_met), "lastTransitionTime": now} for type_ in types]
 
 
-def _pod(live: Any) -> Pod:
-    labels = live.metadata.labels
+def _pod(live: Object) -> Pod:
+    labels = live["metadata"]["labels"]
     return Pod(
-        name=live.metadata.name,
-        uid=live.metadata.uid,
+        name=live["metadata"]["name"],
+        uid=live["metadata"]["uid"],
         workload=labels["app.kubernetes.io/name"],
         # The first is the label of a StatefulSet's pods, the second that of a Deployment's.
         revision=labels.get("controller-revision-hash") or labels["pod-template-hash"],
-        node=live.spec.node_name or "",
-        is_ready=any(each.type == "Ready" and each.status == "True" for each in live.status.conditions or []),
-        is_terminating=live.metadata.deletion_timestamp is not None,
+        node=live["spec"].get("nodeName", ""),
+        is_ready=is_ready(live),
+        is_terminating="deletionTimestamp" in live["metadata"],
     )

@@ -13,10 +13,12 @@ from controller.facts import BackupFacts, ListedMember, QuorumFacts
 from controller.kubernetes_api import KubernetesApi
 from controller.metrics import Metrics
 from controller.waiting_members import WaitingMembers
+from etcd.status import Status
 from member.addresses import MAX_MEMBERS
 from member.messages import Join, Report
 from tests.control_plane.kubelets import Pod
 from tests.control_plane.stack import Stack
+from tools.waiting import wait_for
 
 _CLUSTER = 7
 
@@ -29,7 +31,9 @@ class Members:
 
     Attributes:
         is_working: Returns whether the member in a pod works, and reaches the others. Tests may change it at any time.
+        stopped: The pods whose members have stopped, in this order.
         quorums_lost: The names of the members that stopped although the others were no quorum without them.
+        leader: The number of the member that leads, whenever it serves.
         listed: etcd's list of members, by their numbers.
     """
 
@@ -37,12 +41,14 @@ class Members:
 
     def __init__(self, stack: Stack, kubernetes_api: KubernetesApi) -> None:
         self.is_working: Callable[[Pod], bool] = lambda pod: True
+        self.stopped: list[Pod] = []
         self.quorums_lost: list[str] = []
+        self.leader = 0
         self._stack = stack
         self._ids = itertools.count(100)
         self.listed = {number: ListedMember(next(self._ids), number) for number in map(number_of, stack.pods("etcd"))}
         self._disks_with_data = {self._disk_of(number) for number in self.listed}
-        self._stopped: set[str] = set()  # the UIDs of pods
+        self._observations = 0
         self._waiting_members = WaitingMembers()
         self.controller = Controller(
             "controller", kubernetes_api, self, lambda _: BackupFacts(), self._waiting_members, Metrics()
@@ -63,12 +69,23 @@ class Members:
         for task in tasks:
             task.result()
 
-    def observe(self, _members: object) -> tuple[Mapping[int, int], Mapping[int, object], QuorumFacts | None]:
+    def let_controller_decide(self) -> None:
+        """Return when the controller has observed the present state three times, and acted on it.
+
+        Tests call this before they assert that something does not happen.
+        """
+        enough = self._observations + 4
+        wait_for("the controller's passes", lambda: self._observations >= enough)
+
+    def observe(self, _members: object) -> tuple[Mapping[int, int], Mapping[int, Status], QuorumFacts | None]:
         """Return what the controller observes: see `controller.members.Members.observe`."""
+        self._observations += 1
         running = self._running_etcd().values()
         listed_members = tuple(replace(each, is_healthy=number in running) for number, each in self.listed.items())
         quorum = QuorumFacts(1, _CLUSTER, listed_members) if self.serving() else None
-        return dict.fromkeys(running, _CLUSTER), {}, quorum
+        leader_id = next((each.id for each in listed_members if each.member == self.leader), 0)
+        statuses = {each.member: Status(each.id, _CLUSTER, leader_id, 1) for each in listed_members if each.is_healthy}
+        return dict.fromkeys(running, _CLUSTER), statuses, quorum
 
     def change_membership(self, change: MembershipChange, _facts: object) -> bool:
         """Change etcd's list, and return whether etcd accepts that. It allows only one learner at a time."""
@@ -82,6 +99,9 @@ class Members:
             case _:
                 return False
         return True
+
+    def client_of(self, _member: int) -> None:
+        """Return no client, because the controller needs one only for TLS and alarms."""
 
     def serving(self) -> dict[str, int]:
         """Return the members that serve clients, by their pods' UIDs: the voters that run, if they are a quorum."""
@@ -97,7 +117,7 @@ class Members:
             pod
             for pod in self._stack.kubelets.pods("etcd")
             if pod.node and pod.node not in self._stack.nodes.lost
-            if pod.uid not in self._stopped and self.is_working(pod)
+            if all(pod.uid != each.uid for each in self.stopped) and self.is_working(pod)
         ]
 
     def _running_etcd(self) -> dict[str, int]:
@@ -129,7 +149,7 @@ class Members:
             while not self._waiting_members.wait_for_permission(number_of(pod), pod.uid):
                 pass
             had_quorum = bool(self.serving())
-            self._stopped.add(pod.uid)
+            self.stopped.append(pod)
             if had_quorum and not self.serving():
                 self.quorums_lost.append(pod.name)
 

@@ -71,16 +71,14 @@ class Stack:
         return Target(stack_config.load("dev", self._settings | settings), None)
 
     def remove(self) -> None:
-        """Delete all workloads and pods, so that they don't move to the nodes of the next test."""
+        """Delete all workloads and pods, so that none moves to the next test's nodes, and detach all disks."""
+        apps, core = client.AppsV1Api(self._client), client.CoreV1Api(self._client)
         for namespace in (self.namespace, f"{self.namespace}-nfs"):
-            self.kubectl(
-                "delete",
-                "deployments,statefulsets,replicasets,pods",
-                "--all",
-                "--force",
-                "--wait=false",
-                f"--namespace={namespace}",
-            )
+            apps.delete_collection_namespaced_deployment(namespace)
+            apps.delete_collection_namespaced_replica_set(namespace)
+            apps.delete_collection_namespaced_stateful_set(namespace)
+            core.delete_collection_namespaced_pod(namespace, grace_period_seconds=0)
+        client.StorageV1Api(self._client).delete_collection_volume_attachment()
 
     def kubectl(self, *words: str) -> str:
         """Return what kubectl prints. Raises CommandError if it fails."""

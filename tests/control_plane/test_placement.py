@@ -156,3 +156,20 @@ def test_suggested_taint_frees_volume_of_lost_node(new_stack, volume, workload, 
 
     wait_for("the disk is on the other node", lambda: disks.attached_to(claim) == [other_node])
     wait_for("nothing is left to do", lambda: lost_nodes.problems(stack.target()) == [])
+
+
+def test_replaced_claim_takes_backup_to_another_zone(new_stack):
+    """These are the commands in docs/placement.md."""
+    stack = new_stack
+    for zone in "abc":
+        stack.nodes.add(zone)
+    stack.up(snapshotVolume="claim")
+    [before] = stack.pods("etcd-backup")
+
+    stack.kubectl("cordon", before.node)
+    stack.kubectl("delete", "pvc,pod", "--selector", "app.kubernetes.io/name=etcd-backup")
+    stack.up()
+
+    wait_for(
+        "backup elsewhere", lambda: any(pod.is_ready and pod.node != before.node for pod in stack.pods("etcd-backup"))
+    )

@@ -53,18 +53,6 @@ def test_update_runs_although_lost_node_keeps_old_pod(stack, name):
     )
 
 
-def test_update_stops_second_member_while_one_is_down(stack):
-    """The remaining member is no quorum. There is none until the updated member has started."""
-    first = uids(stack.pods("etcd"))
-    stack.kubelets.readiness_probe = lambda pod: pod.uid in first and pod.name != "etcd-0"
-    wait_for("etcd-0 is down", lambda: ready_names(stack.pods("etcd")) == ["etcd-1", "etcd-2"])
-
-    stack.apply(etcdMemoryLimit="2Gi")
-
-    wait_for("a member is updated", lambda: uids(stack.pods("etcd")) - first)
-    assert ready_names(stack.pods("etcd")) == ["etcd-1"]
-
-
 def restart_counters(stack):
     """Restart the counters, and return the replicas once Kubernetes waits for the new one."""
     before = stack.pods("counter")
@@ -92,7 +80,3 @@ def revisions(pods):
 
 def uids(pods):
     return {pod.uid for pod in pods}
-
-
-def ready_names(pods):
-    return [pod.name for pod in pods if pod.is_ready]

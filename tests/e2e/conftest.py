@@ -32,7 +32,7 @@ def pytest_collection_modifyitems(items):
 
     def place(item):
         if item.path.parent != HERE:
-            return -1  # tests/control_plane comes first: it takes only a minute
+            return -1  # tests/control_plane comes first: it needs no local cluster
         return order.index(item.path.stem) if item.path.stem in order else len(order)
 
     items.sort(key=place)

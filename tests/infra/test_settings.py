@@ -124,7 +124,7 @@ def test_all_problems_are_reported_before_deployment():
 
     assert [line.strip() for line in str(error.value).splitlines()[1:]] == [
         "nodePort is '80': it must be a whole number from 30000 to 32767",
-        "nodeport is not a setting; the nearest are nodePort and nodeNetworks, and Pulumi.yaml lists all",
+        "nodeport is not a setting; the nearest are nodePort and nodeSelector, and Pulumi.yaml lists all",
     ]
     assert registered == []
 

@@ -140,7 +140,7 @@ def make_unready(kube, workload_object, reason):
 def members(monkeypatch):
     """Return a deployment whose members all vote."""
     kube = FakeDeployment()
-    status = {"addresses": [{"type": "InternalIP", "address": "fd00::5"}]}
+    status = {"addresses": [{"type": "InternalIP", "address": "fd00::5"}], "nodeInfo": {}}
     kube.put({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node1"}, "status": status})
     metadata = {"name": "counter-1", "namespace": "ha-counter", "uid": "1"}
     kube.put({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {}})
@@ -227,7 +227,7 @@ def test_unreachable_nodes_lead_to_port_forward_advice(command, members, monkeyp
     get = Mock(side_effect=requests.ConnectTimeout)
     monkeypatch.setattr(requests.Session, "get", get)
     for number in range(100):
-        status = {"addresses": [{"type": "InternalIP", "address": f"fd00::1:{number}"}]}
+        status = {"addresses": [{"type": "InternalIP", "address": f"fd00::1:{number}"}], "nodeInfo": {}}
         members.put({"apiVersion": "v1", "kind": "Node", "metadata": {"name": f"other{number}"}, "status": status})
 
     assert command("up", "--context=kind") == 0

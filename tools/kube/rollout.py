@@ -103,7 +103,8 @@ def _status(live: Object) -> dict[str, int]:
 def _reasons(kube: Kube, live: Object) -> Iterator[str]:
     """Yield the reasons why pods are not ready.
 
-    They come from events of these pods, of their claims without a volume, and of the objects that create the pods.
+    They come from these pods' last failures and events, and from events of their claims without a volume, and of the
+    objects that create the pods.
     """
     namespace, selector = live["metadata"]["namespace"], _selector(live)
     creators = [live, *kube.list("apps/v1", "ReplicaSet", namespace, selector)]
@@ -125,8 +126,20 @@ def _reasons(kube: Kube, live: Object) -> Iterator[str]:
         if message := last.get(item["metadata"]["uid"]):
             advice = f" ({_NFS_ADVICE})" if "-t nfs" in message else ""
             yield f"{item['metadata']['name']}: {' '.join(message.split())}{advice}"
+    for pod in pods:
+        yield from _last_failures(pod)
     for name in [pod["metadata"]["name"] for pod in pods if _is_stuck_on_old_revision(live, pod)]:
         yield f"{name}: Kubernetes does not update it; run `kubectl delete pod {name} --namespace {namespace}`"
+
+
+def _last_failures(pod: Object) -> Iterator[str]:
+    """Yield how each container of a pod has failed last, with the last line of its log."""
+    for container in pod.get("status", {}).get("containerStatuses", []):
+        end = container["state"].get("terminated") or container.get("lastState", {}).get("terminated")
+        if end and end["exitCode"]:
+            last_line = end.get("message", "").strip().rpartition("\n")[2]
+            failure = f"{pod['metadata']['name']} has ended with {end.get('reason', 'Error')} ({end['exitCode']})"
+            yield f"{failure}: {last_line}" if last_line else failure
 
 
 def _is_stuck_on_old_revision(live: Object, pod: Object) -> bool:

@@ -17,6 +17,7 @@ from controller.facts import BackupFacts, Claim, Facts, KubernetesFacts, ListedM
 from controller.maintenance import Maintenance
 from controller.record import ManualRequest, Record, Wish
 from controller.rollout import GRACE_SECONDS
+from etcd.status import Status
 from member.messages import ASIDE_DATA, OWN_DATA, UNKNOWN_REVISION, Begin, DataVersion, Join, SetAside, Start, Wait
 from tests.app.controller.simulated_etcd import Cluster, DataDir
 
@@ -25,6 +26,9 @@ MAX_MEMBERS = 5
 
 # The next epoch waits for so many passes of the controller for a member that has stopped answering.
 MAX_PASSES_WITHOUT_ANSWER = 5
+
+# What may be wrong with a revision of the members' pods.
+NO_ANSWER, ETCD_FAILS, POD_REJECTED = FLAWS = ("its members don't answer", "its etcd fails", "its pods are rejected")
 
 
 class ViolationError(Exception):
@@ -64,7 +68,8 @@ def run_controller(world):
         processes = {number: member.process for number, member in enumerate(world.members)}
         decision = world.rules.decide(record, facts, str(next(world.numbers)))
         if world.rules.observes_after_reading:  # otherwise, the facts are outdated
-            world.check_rollout(decision, facts)
+            world.check_update(decision, facts)
+            world.check_stops(decision, facts)
         yield
         has_changes = decision.record != record or decision.has_effects
         if has_changes and not world.write(decision.record, version if world.rules.compares_when_writing else None):
@@ -115,7 +120,8 @@ class Member:
 
     def replace_pod(self):
         """End the pod. A new one replaces it, if the StatefulSet has enough replicas."""
-        self.pod = f"pod-{next(self.world.numbers)}" if self.number < self.world.replicas else ""
+        is_created = self.number < self.world.replicas and self.world.flaws.get(self.world.revision) != POD_REJECTED
+        self.pod, self.has_failed = f"pod-{next(self.world.numbers)}" if is_created else "", False
         self.revision, self.is_ready, self.is_terminating, self.may_stop = self.world.revision, False, False, False
         self.has_claim = self.has_claim or bool(self.pod)
         self.restart_container()
@@ -128,8 +134,13 @@ class Member:
             self.data_dir.hashed_compaction = 0
 
     def is_usable(self):
-        """Return whether it has a pod whose revision works."""
-        return bool(self.pod) and self.revision not in self.world.unusable_revisions
+        """Return whether it has a pod whose launcher works."""
+        return bool(self.pod) and self.world.flaws.get(self.revision) != NO_ANSWER
+
+    def fails_to_start(self):
+        """Return whether etcd fails because of the pod's revision, and note the failure."""
+        self.has_failed = self.world.flaws.get(self.revision) == ETCD_FAILS
+        return self.has_failed
 
     def can_answer(self):
         return (
@@ -167,6 +178,8 @@ class Member:
                 self.replace_data_dir(None)
             case Start():
                 self.start_etcd()
+            case Join() | Begin() if self.fails_to_start():
+                self.restart_container()
             case Join():
                 self.replace_data_dir(self.world.join(self, order))
                 self.is_running = bool(self.data_dir)
@@ -185,7 +198,7 @@ class Member:
                 other.cluster is self.data_dir.cluster and other.corruption != self.data_dir.corruption
                 for other in others
             )
-        if self.data_dir and not self.data_dir.is_unusable and self.is_usable():
+        if self.data_dir and not self.data_dir.is_unusable and self.is_usable() and not self.fails_to_start():
             self.is_running = True
             if not self.data_dir.is_complete:
                 raise ViolationError("etcd starts with an incomplete data dir")
@@ -216,10 +229,7 @@ class World:
         self.record, self.version, self.requested_epochs = Record(), 0, set()  # by a manual request
         self.backup, self.is_backup_answering = None, True
         self.members_wanted = self.replicas = rng.choice([1, 3, 3, 5])
-        self.revision, self.unusable_revisions = (
-            1,
-            set(),
-        )  # of the StatefulSet; with unusable ones, members don't answer
+        self.revision, self.flaws = 1, {}  # of the StatefulSet; the flaws by revision
         self.scale_count = 0
         self.corrupt_member = None  # the only member with wrong data, if no other has lost data since
         self.controllers = [run_controller(self), run_controller(self)]
@@ -246,7 +256,7 @@ class World:
 
     def observe(self):
         """Return the facts that a controller gets from everything it can reach."""
-        quorum = None
+        quorum, statuses = None, {}
         for cluster, leader, data_dirs in self.quorums():
             healthy = {data_dir.member_id for data_dir in data_dirs}
             current_list = cluster.raft_log[leader.revision]
@@ -258,6 +268,7 @@ class World:
                 quorum = QuorumFacts(
                     cluster.epoch, cluster.id, listed_members, leader.member_id, frozenset(cluster.alarms)
                 )
+                statuses = {each.member: Status(each.id, cluster.id, leader.member_id, 0) for each in current_list}
         epochs = {self.record.cluster_id: self.record.epoch} | ({quorum.cluster_id: quorum.epoch} if quorum else {})
         members = {}
         for member in self.members:
@@ -282,6 +293,7 @@ class World:
                 if member.pod and member.data_dir and member.data_dir.is_unusable
             ),
             rollout=self.rollout_facts(),
+            last_failures={member.number: ("Error", "") for member in self.members if member.has_failed},
         )
         asking = frozenset(member.number for member in self.members if member.asks_to_stop())
         return Facts(
@@ -290,6 +302,7 @@ class World:
             quorum,
             self.backup_facts() if self.is_backup_answering else None,
             asking_to_stop=asking,
+            statuses=statuses,
         )
 
     def rollout_facts(self):
@@ -301,7 +314,6 @@ class World:
         return Rollout(
             ready=members_with(lambda member: member.is_ready and member.has_kubelet_contact),
             outdated=members_with(lambda member: member.revision != self.revision),
-            updated=members_with(lambda member: member.revision == self.revision),
             terminating=members_with(lambda member: member.is_terminating),
             on_lost_nodes=members_with(lambda member: member.is_ready and not member.has_kubelet_contact),
         )
@@ -389,30 +401,51 @@ class World:
             case Remove(member_id) if self.corrupt_member not in (None, listed_by_id[member_id].member):
                 raise ViolationError("a member with correct data is replaced, and not the one with wrong data")
 
-    def check_rollout(self, decision, facts):
-        """Check which pods a controller has an update replace first, and which members may stop.
+    def check_update(self, decision, facts):
+        """Check the member that a controller updates. Kubernetes or etcd may be wrong about a member, but not both."""
+        for deletion in decision.actions:
+            if isinstance(deletion, DeletePod) and f"updating etcd-{deletion.member}" in decision.message:
+                member = self.members[deletion.member]
+                others = [each for each in self.members[: self.replicas] if each is not member]
+                others = [each for each in others if each.has_kubelet_contact]
+                self.check_spreading(others, decision, facts)
+                if member.is_ready or member.number in facts.serving:
+                    self.check_update_of_serving(member, others, facts)
+                    if deletion.grace_seconds == GRACE_SECONDS:
+                        raise ViolationError("a member that serves gets no time to stop")
 
-        Kubernetes or etcd may be wrong about a member, but not both at once.
-        """
-        ready = {member.number for member in self.members if member.is_ready}
-        deleted = {one.member: one.grace_seconds for one in decision.actions if isinstance(one, DeletePod)}
-        replaced = {member for member, grace in deleted.items() if grace == GRACE_SECONDS}
-        if replaced & (ready | facts.serving):
-            raise ViolationError("an update replaces a member that serves before those that are down")
-        updated = [
-            member
-            for member in self.members
-            if member.pod and member.revision == self.revision and not member.is_terminating
-        ]
-        if (
-            replaced
-            and self.revision in self.unusable_revisions
-            and any(member.has_kubelet_contact for member in updated)
-        ):
-            raise ViolationError("an update that breaks members continues")
+    def check_spreading(self, others, decision, facts):
+        """Check that an update goes on only after it has had its chance to fail."""
+        flaw = self.flaws.get(self.revision)
+        for other in others:
+            if other.is_terminating and other.number not in facts.serving:
+                raise ViolationError("an update replaces two members at once")
+            is_failing = flaw != ETCD_FAILS or other.has_failed or other.number in decision.orders
+            if flaw and is_failing and other.revision == self.revision:
+                raise ViolationError("an update that breaks members continues")
+
+    def check_update_of_serving(self, member, others, facts):
+        """Check that clients notice as little as possible of the update of a member that serves."""
+        if member.is_ready and not member.has_kubelet_contact:
+            raise ViolationError("a member is updated whose node can't start its next pod")
+        for other in others:
+            is_serving = other.number in facts.serving
+            if other.is_terminating:
+                raise ViolationError("an update replaces two members at once")
+            if other.revision == self.revision and not (other.is_ready and is_serving):
+                raise ViolationError("an update continues before the last member is back")
+            if other.revision != self.revision and not (other.is_ready or is_serving):
+                raise ViolationError("an update replaces a member that serves before those that are down")
+            if other.revision != self.revision and is_serving and member.number == facts.leader in facts.serving:
+                raise ViolationError("the leader is not updated last")
+        if self.members_wanted > 1:
+            self.check_stop({member.number}, facts)
+
+    def check_stops(self, decision, facts):
+        """Check which members a controller allows to stop."""
         if self.members_wanted > 1 and self.replicas:
             seem_healthy = facts.kubernetes.rollout.ready | facts.serving
-            self.check_stop((decision.allowed_to_stop & seem_healthy) - deleted.keys(), facts)
+            self.check_stop((decision.allowed_to_stop & seem_healthy) - decision.restarted, facts)
 
     def check_stop(self, stopping, facts):
         """Check that a quorum is left when these members stop, which still serve."""
@@ -515,10 +548,10 @@ class World:
                         self.commit(cluster, leader, data_dirs, tuple(new_list.values()))
 
     def replace_pods(self):
-        """End pods that may stop, and replace those of older revisions from the highest number down."""
+        """End the pods that may stop, and create those that are missing."""
         served = [data_dir for _, _, data_dirs in self.quorums() for data_dir in data_dirs]
         for member in self.members:
-            if (
+            if (not member.pod and member.number < self.replicas) or (
                 member.is_terminating
                 and member.has_kubelet_contact
                 and not (member.is_node_lost or member.asks_to_stop())
@@ -529,16 +562,10 @@ class World:
                 and member.is_running
                 and any(member.data_dir is data_dir for data_dir in served)
             )
-        for member in reversed(self.members[: self.replicas]):
-            if member.revision != self.revision and not member.is_terminating:
-                member.is_terminating = True
-                return
-            if member.is_terminating or not (member.is_ready and member.has_kubelet_contact):
-                return
 
-    def update(self, *, is_unusable=False):
+    def update(self, flaw=None):
         self.revision = next(self.numbers)
-        self.unusable_revisions |= {self.revision} if is_unusable else set()
+        self.flaws |= {self.revision: flaw} if flaw else {}
 
     def run_event(self, event):
         self.event_counts[event] += 1
@@ -667,13 +694,17 @@ def _toggle_node(_, member):
         member.is_node_lost, member.is_running, member.preparing = True, False, None
 
 
-def _update(world, _):
-    world.update(is_unusable=world.rng.random() < 0.2)
+def _replace_pods(world, member):
+    """Update the members, maybe to a revision with a flaw, or delete a pod as people do."""
+    if world.rng.random() < 0.6:
+        world.update(world.rng.choice(FLAWS) if world.rng.random() < 0.3 else None)
+    else:
+        member.is_terminating = bool(member.pod)
 
 
 def _break_pods(world, _):
     """Break all pods until they are updated, as if their certificates had expired."""
-    world.unusable_revisions |= {member.revision for member in world.members}
+    world.flaws |= {member.revision: NO_ANSWER for member in world.members}
     for member in world.members:
         member.restart_container()
 
@@ -724,7 +755,7 @@ EVENTS = {
     "toggle partition": _toggle_partition,
     "toggle reachability": _toggle_reachability,
     "toggle node": _toggle_node,
-    "update": _update,
+    "replace pods": _replace_pods,
     "break pods": _break_pods,
     "toggle probes": _toggle_probes,
     "toggle kubelet contact": _toggle_kubelet_contact,
@@ -745,7 +776,7 @@ FAULTS = {
     "toggle partition": 1,
     "toggle reachability": 1,
     "toggle node": 0.5,
-    "update": 1,
+    "replace pods": 2,
     "break pods": 0.2,
     "toggle probes": 0.5,
     "toggle kubelet contact": 0.5,
@@ -775,7 +806,7 @@ def run_schedule(seed, rules, event_counts=None):
     for member in world.members:
         member.network_side = 0
         member.is_reachable = member.is_scheduled = member.is_passing_probes = member.has_kubelet_contact = True
-    if world.revision in world.unusable_revisions:
+    if world.revision in world.flaws:
         world.update()
     for help_step in HELP_STEPS:
         if help_step == "nodes replaced":

@@ -21,6 +21,7 @@ from controller.facts import (
 )
 from controller.record import ManualRequest, Record, RequestProgress, Wish
 from controller.rollout import GRACE_SECONDS
+from etcd.status import Status
 from member.messages import ASIDE_DATA, OWN_DATA, Begin, DataVersion, Join, SetAside, Start
 
 UIDS = {0: "a", 1: "b", 2: "c"}
@@ -120,7 +121,7 @@ def test_statefulset_scaled_to_zero_stays_so():
     assert decide_on(RUNNING, kubernetes=replace(KUBERNETES, replicas=0), quorum=QUORUM).actions == ()
 
 
-# Kubernetes replaces pods.
+# Pods are replaced.
 
 UNHEALTHY = replace(QUORUM.listed_members[0], is_healthy=False)
 ONE_DOWN = replace(QUORUM, listed_members=(UNHEALTHY, *QUORUM.listed_members[1:]))
@@ -135,22 +136,32 @@ def test_update_replaces_members_that_are_down_first():
     answering = {1: RUNNING[1], 2: RUNNING[2]}
     decision = decide_on(answering, kubernetes=kubernetes_with(outdated={0, 1, 2}, ready={1, 2}), quorum=ONE_DOWN)
     assert decision.actions == (DeletePod(0, "a", GRACE_SECONDS),)
-    assert "updating first what is down: etcd-0" in decision.message
+    assert decision.message.endswith("; updating etcd-0")
+
+
+@pytest.mark.parametrize(("outdated", "member"), [({0, 1, 2}, 1), ({0, 2}, 2), ({0}, 0)])
+def test_update_replaces_the_leader_last(outdated, member):
+    kubernetes, statuses = kubernetes_with(outdated=outdated, ready={0, 1, 2}), {0: Status(100, 77, 100, 1)}
+    decision = decide_on(RUNNING, kubernetes=kubernetes, quorum=QUORUM, statuses=statuses)
+    assert decision.actions == (DeletePod(member, UIDS[member]),)
 
 
 @pytest.mark.parametrize(
-    ("rollout", "quorum"),
+    ("member_facts", "last_failures", "continues"),
     [
-        ({"outdated": {0, 1, 2}, "ready": {0, 1, 2}}, ONE_DOWN),
-        ({"outdated": {0, 1, 2}, "ready": {1, 2}}, QUORUM),
-        ({"outdated": {0, 1, 2}, "ready": {1, 2}, "on_lost_nodes": {0}}, ONE_DOWN),
-        ({"outdated": {0, 1}, "updated": {2}, "ready": {1}}, ONE_DOWN),
-        ({"updated": {0, 1, 2}, "ready": {1, 2}}, ONE_DOWN),
+        (RUNNING[0], {}, True),
+        (waiting(0), {}, True),
+        (waiting(0, DataVersion(4)), {}, False),
+        (waiting(0), {0: ("Error", "now")}, False),
+        (MemberFacts(), {}, False),
     ],
-    ids=["pod is ready", "healthy for etcd", "node is lost", "updated member does not answer", "already updated"],
+    ids=["runs", "waits for data", "is about to start", "has failed", "is pending"],
 )
-def test_update_skips_serving_members_and_stops_if_failing(rollout, quorum):
-    assert decide_on({1: RUNNING[1]}, kubernetes=kubernetes_with(**rollout), quorum=quorum).actions == ()
+def test_update_without_quorum_needs_working_updated_member(member_facts, last_failures, continues):
+    kubernetes = replace(kubernetes_with(outdated={1, 2}), last_failures=last_failures)
+    decision = decide_on({0: member_facts}, kubernetes=kubernetes)
+    assert decision.restarted == ({1} if continues else set())
+    assert decision.message.endswith("updating etcd-1" if continues else "not yet updated: etcd-1, etcd-2")
 
 
 @pytest.mark.parametrize(

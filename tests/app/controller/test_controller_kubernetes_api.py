@@ -32,10 +32,11 @@ METHODS = {
 }
 
 
-def stateful_set(strategy="RollingUpdate", partition=0, deleted=None):
-    spec = Object(replicas=3, update_strategy=Object(type=strategy, rolling_update=Object(partition=partition)))
-    metadata = Object(resource_version="7", deletion_timestamp=deleted)
-    return Object(spec=spec, metadata=metadata, status=Object(update_revision="new"))
+def stateful_set(generation=1, deleted=None):
+    metadata = Object(resource_version="7", generation=generation, deletion_timestamp=deleted)
+    return Object(
+        spec=Object(replicas=3), metadata=metadata, status=Object(observed_generation=1, update_revision="new")
+    )
 
 
 class Server:
@@ -202,7 +203,7 @@ def test_config_without_member_count_is_named_in_error(api, server):
         api.observe(3)
 
 
-def test_rollout_shows_outdated_updated_and_lost_pods(api, server):
+def test_rollout_shows_outdated_and_lost_pods(api, server):
     server.objects |= {
         "etcd-0": pod("a", revision="old", met_conditions=("Ready", "ContainersReady")),
         "etcd-1": pod("b", revision="old", met_conditions=("ContainersReady",)),
@@ -211,14 +212,11 @@ def test_rollout_shows_outdated_updated_and_lost_pods(api, server):
     expected = Rollout(
         ready=frozenset({0}),
         outdated=frozenset({0, 1}),
-        updated=frozenset({2}),
         terminating=frozenset({2}),
         on_lost_nodes=frozenset({1}),
     )
     assert api.observe(3).rollout == expected
-    server.objects["etcd"] = stateful_set(partition=1)
-    assert api.observe(3).rollout == replace(expected, outdated=frozenset({1}))
-    server.objects["etcd"] = stateful_set("OnDelete")
+    server.objects["etcd"] = stateful_set(generation=2)
     assert api.observe(3).rollout == replace(expected, outdated=frozenset())
 
 

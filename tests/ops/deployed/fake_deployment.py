@@ -25,7 +25,7 @@ class FakeDeployment(InMemoryKube):
         self.manual_requests = []
         self.apply(namespace_object(NAMESPACE), "tests")
         self.put({**members_config(NAMESPACE), "data": {"endpoints": "https://etcd0:2379", "members": str(size)}})
-        members = {"spec": {"replicas": size}, "status": {"readyReplicas": size}}
+        members = {"spec": {"replicas": size, "template": {"spec": {}}}, "status": {"readyReplicas": size}}
         self.put({**stateful_set(NAMESPACE), **members})
         self.record = Record(1, 7, frozenset(range(size)), size=size)
 

@@ -108,6 +108,21 @@ def test_stalled_rollout_gives_reasons(stuck):
     assert message.endswith(" s: web-1: exceeded quota; web-1-a: no network")
 
 
+@pytest.mark.parametrize(
+    ("end", "reason"),
+    [
+        ({"reason": "Error", "exitCode": 2, "message": "Usage:\nunknown flag\n"}, "with Error (2): unknown flag"),
+        ({"reason": "OOMKilled", "exitCode": 137}, "with OOMKilled (137)"),
+    ],
+)
+def test_failed_container_gives_its_last_words(stuck, end, reason):
+    pod = item("v1", "Pod", "web-1-a")
+    pod["status"]["containerStatuses"] = [{"state": {"waiting": {}}, "lastState": {"terminated": end}}]
+    stuck.put(pod)
+
+    assert rollout_error(stuck).endswith(f"web-1-a has ended {reason}")
+
+
 def test_failed_pull_gives_registry_message(stuck):
     refused = 'Failed to pull image "hub/web:1": rpc error: code = NotFound desc = hub/web:1: not found'
     stuck.put(event("web-1-a", "Pulling", 'Pulling image "hub/web:1"', second=1, kind="Normal", count=4))

@@ -1,0 +1,63 @@
+"""The members' StatefulSet between this release and earlier ones, which named no update strategy."""
+
+import json
+from contextlib import contextmanager
+from unittest.mock import patch
+
+import pytest
+
+from ops.engine.local_engine import LocalEngine
+from tests.ops.engine.small_programs import run_isolated
+from tools.kube.kube import Kube
+
+
+@contextmanager
+def earlier_release():
+    """Have the engine apply the StatefulSet without a strategy while the block runs."""
+    apply = Kube.apply
+
+    def apply_without_strategy(kube, wanted, manager, **options):
+        wanted.get("spec", {}).pop("updateStrategy", None)
+        return apply(kube, wanted, manager, **options)
+
+    with patch.object(Kube, "apply", apply_without_strategy):
+        yield
+
+
+@pytest.fixture
+def old_stack(new_stack):
+    for zone in "abc":
+        new_stack.nodes.add(zone)
+    with earlier_release():
+        new_stack.up()
+    return new_stack
+
+
+def strategy(stack):
+    return json.loads(stack.kubectl("get", "statefulset/etcd", "--output=jsonpath={.spec.updateStrategy}"))
+
+
+@pytest.mark.parametrize("by_hand", [{}, {"updateStrategy": {"rollingUpdate": {"partition": 1}}}])
+def test_strategy_changes_with_upgrade_and_back(old_stack, by_hand):
+    before = strategy(old_stack)
+    assert (before["type"], before["rollingUpdate"]["partition"]) == ("RollingUpdate", 0)
+    old_stack.kubectl("patch", "statefulset/etcd", "--type=merge", f"--patch={json.dumps({'spec': by_hand})}")
+
+    old_stack.up()
+    assert strategy(old_stack) == {"type": "OnDelete"}
+
+    with earlier_release():
+        old_stack.up()
+    assert strategy(old_stack) == before
+
+
+def test_preview_succeeds_and_keeps_the_strategy(old_stack, capsys):
+    before = strategy(old_stack)
+
+    run_isolated(LocalEngine(old_stack.target().config).preview)
+
+    assert "OnDelete" in capsys.readouterr().out
+    assert strategy(old_stack) == before
+    with earlier_release():
+        old_stack.up()
+    assert strategy(old_stack) == before
