@@ -17,6 +17,7 @@ import yaml
 
 from ha_counter.nodes import NodeFilter
 from ha_counter.platform import common_platform
+from ha_counter.settings import parse_quantity
 from ops import preflight, stack_config
 from tests.infra.configs import dev_config
 from tests.infra.program_run import ROOT, run_program
@@ -136,6 +137,9 @@ def rejections(pod, rules):
     [container], security = pod["containers"], pod["securityContext"]
     if rules.get("users") == "those of the namespace" or (rules.get("users") and not security["runAsUser"]):
         yield f"user {security['runAsUser']} is refused"
+    min_cpu = rules.get("cpuWithAntiAffinity", "0") if "affinity" in pod else "0"
+    if parse_quantity(container["resources"]["requests"]["cpu"]) < parse_quantity(min_cpu):
+        yield f"an anti-affinity needs {min_cpu} of CPU"
     values_of_pod = {
         "capabilities": container["securityContext"]["capabilities"].get("add", []),
         "seccomp": [security["seccompProfile"]["type"]],

@@ -2,6 +2,7 @@ name: GKE Autopilot
 sources:
   - https://cloud.google.com/kubernetes-engine/docs/concepts/autopilot-security # the capabilities
   - https://cloud.google.com/kubernetes-engine/docs/concepts/persistent-volumes
+  - https://github.com/replicatedhq/kots/pull/3434 # the CPU request of pods with an anti-affinity
 nodes: [] # they come with the first pods
 mountsNfs: true
 drivers: [pd.csi.storage.gke.io]
@@ -10,4 +11,5 @@ default: standard-rwo
 admits:
   capabilities:
     [AUDIT_WRITE, CHOWN, DAC_OVERRIDE, FOWNER, FSETID, KILL, MKNOD, NET_BIND_SERVICE, NET_RAW, SETFCAP, SETGID, SETPCAP, SETUID, SYS_CHROOT, SYS_PTRACE]
-set: {snapshotVolume: claim}
+  cpuWithAntiAffinity: 500m
+set: {snapshotVolume: claim, etcdCpuRequest: 500m, counterCpuRequest: 500m}
