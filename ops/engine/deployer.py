@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 
 from pulumi.runtime.rpc import UNKNOWN
 
+from ha_counter.update_strategy import FIELD_MANAGER_OUTPUT
 from ops.engine import certificates, objects
 from ops.engine.certificates import CertificateStore
 from ops.engine.changes import ChangeReport, differences
@@ -83,7 +84,7 @@ class Deployer(ResourceHandler):
                 live = _plan_new(wanted) if self.dry_run else self.kube.apply(wanted, objects.FIELD_MANAGER)
             else:
                 for hook in options.hooks.before_update:  # only the apply shows whether there is an update
-                    self.call_hook(hook, resource, None, before)
+                    self.call_hook(hook, resource, None, {**before, FIELD_MANAGER_OUTPUT: objects.FIELD_MANAGER})
                 wanted = _keep_ignored_fields(wanted, before, options.ignoreChanges)
                 live = self.kube.apply(wanted, objects.FIELD_MANAGER, dry_run=self.dry_run)
                 change.differences = differences(before, live, secret=wanted["kind"] == "Secret")

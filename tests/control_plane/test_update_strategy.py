@@ -51,8 +51,15 @@ def test_strategy_changes_with_upgrade_and_back(old_stack, by_hand):
     assert strategy(old_stack) == before
 
 
-def test_preview_succeeds_and_keeps_the_strategy(old_stack, capsys):
+@pytest.mark.parametrize("operation", ["Apply", "Update"])
+def test_preview_succeeds_and_keeps_the_strategy(old_stack, capsys, operation):
+    """With the Pulumi CLI, a StatefulSet that was never updated belongs to an `Update`, and not to an `Apply`."""
     before = strategy(old_stack)
+    change = [
+        {"op": "test", "path": "/metadata/managedFields/0/operation", "value": "Apply"},
+        {"op": "replace", "path": "/metadata/managedFields/0/operation", "value": operation},
+    ]
+    old_stack.kubectl("patch", "statefulset/etcd", "--type=json", f"--patch={json.dumps(change)}")
 
     run_isolated(LocalEngine(old_stack.target().config).preview)
 
