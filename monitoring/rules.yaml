@@ -11,19 +11,19 @@ groups:
     rules:
       - record: namespace:increments_failed:ratio_rate5m
         expr: |-
-          sum by (namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown"}[5m]))
+          sum by (namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[5m]))
           / sum by (namespace) (rate(counter_increments_total[5m]))
       - record: namespace:increments_failed:ratio_rate30m
         expr: |-
-          sum by (namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown"}[30m]))
+          sum by (namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[30m]))
           / sum by (namespace) (rate(counter_increments_total[30m]))
       - record: namespace:increments_failed:ratio_rate1h
         expr: |-
-          sum by (namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown"}[1h]))
+          sum by (namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[1h]))
           / sum by (namespace) (rate(counter_increments_total[1h]))
       - record: namespace:increments_failed:ratio_rate6h
         expr: |-
-          sum by (namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown"}[6h]))
+          sum by (namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[6h]))
           / sum by (namespace) (rate(counter_increments_total[6h]))
       - record: namespace:increments_slow:ratio_rate5m
         expr: |-
@@ -37,7 +37,7 @@ groups:
         expr: >-
           namespace:increments_failed:ratio_rate5m > 14.4 * 0.001
           and namespace:increments_failed:ratio_rate1h > 14.4 * 0.001
-          and sum by (namespace) (increase(counter_increments_total{outcome=~"not_counted|unknown"}[1h])) > 9
+          and sum by (namespace) (increase(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[1h])) > 9
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -47,7 +47,7 @@ groups:
         expr: >-
           namespace:increments_failed:ratio_rate30m > 6 * 0.001
           and namespace:increments_failed:ratio_rate6h > 6 * 0.001
-          and sum by (namespace) (increase(counter_increments_total{outcome=~"not_counted|unknown"}[6h])) > 9
+          and sum by (namespace) (increase(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[6h])) > 9
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -73,6 +73,13 @@ groups:
           summary: >-
             etcd in {{ $labels.namespace }} has no room for new Idempotency-Keys and counters, so they are rejected.
           runbook: docs/alerts.md#keysrefused
+      # One such counter among many others would hardly show in the share of failed increments.
+      - alert: TotalInvalid
+        expr: sum by (namespace) (rate(counter_increments_total{outcome="spoilt"}[5m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A counter in {{ $labels.namespace }} can't be raised, because its total in etcd is not a number.
+          runbook: docs/alerts.md#totalinvalid
 
   - name: ha-counter pods
     rules:

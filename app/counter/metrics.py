@@ -7,7 +7,17 @@ from functools import cache
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, Info
 
 _DURATION_BUCKETS = (0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5)
-_OUTCOMES = ("counted", "not_counted", "unknown", "value_lost", "no_room", "spoilt", "other_by", "over_limit")
+_OUTCOMES = (
+    "counted",
+    "not_counted",
+    "unknown",
+    "value_lost",
+    "no_room",
+    "spoilt",
+    "other_by",
+    "over_limit",
+    "counter_deleted",
+)
 _BATCH_SIZE_BUCKETS = (1, 2, 5, 10, 20, 50, 100, 200, 500, 1000)
 
 

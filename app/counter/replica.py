@@ -123,9 +123,12 @@ class Replica:
         """
         result_key = None if key is None else keys.result_key(name, key)
         increment = PendingIncrement(name, by, result_key, limit)
-        if result_key is not None and self.has_receipt and (result := self.epoch_state.result(result_key)) is not None:
-            increment.settle(outcome_from_result(result, by))
-        elif not self._accepts_new_keys and (result_key is not None or not self.epoch_state.total_of(name).value):
+        state = self.epoch_state
+        result = state.result(result_key) if result_key is not None and self.has_receipt else None
+        # If the result is above the total, only etcd can say whether the counter was deleted, or this replica lags.
+        if result is not None and keys.first_number(result) <= (total := state.total_of(name).value):
+            increment.settle(outcome_from_result(result, by, total))
+        elif not self._accepts_new_keys and (result_key is not None or not state.total_of(name).value) and not result:
             increment.settle(IncrementFailure.NO_ROOM)
         else:
             self._deadlines.append((time.monotonic() + self._timeout, increment))

@@ -60,13 +60,16 @@ def encode_result(value: int, by: int) -> bytes:
 
 
 def parse_total(value: bytes) -> int | None:
-    """Return a counter's total, or None if the value is invalid, which only a person can have written."""
-    return int(value) if value.isdigit() and len(value) <= _MAX_DIGITS else None
+    """Return a counter's total, or None if the value is invalid, which only a person can have written.
+
+    Spaces around it are allowed, because `echo 5 | etcdctl put n/x` stores a newline.
+    """
+    return int(value) if value.strip().isdigit() and len(value) <= _MAX_DIGITS else None
 
 
 def first_number(value: bytes) -> int:
     """Return the number at the beginning of a value, or 0 if there is none."""
-    return parse_total(value.partition(b" ")[0]) or 0
+    return parse_total(value.lstrip().partition(b" ")[0]) or 0
 
 
 def repair_hint(name: str) -> str:

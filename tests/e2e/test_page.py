@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 import requests
 from selenium.webdriver import ActionChains, Keys
+from selenium.webdriver.common.by import By
 
 from chaos.faults import leader
 from tests.e2e.browser import DESKTOP, PHONE, opened
@@ -26,6 +27,11 @@ window.fetch = async (address, options) => {
   if (!address.endsWith("/increment") || window.looked) return answer;
   throw new TypeError("lost");
 };
+"""
+
+SEND_INVALID_INCREMENTS = """
+const send = window.fetch;
+window.fetch = (address, options) => send(options.method === "POST" ? `${address}?by=0` : address, options);
 """
 
 
@@ -57,6 +63,32 @@ def test_page_counts_clicks_and_follows_total(system, tmp_path):
                 assert page.violations() == []
                 assert page.driver.execute_script("return document.documentElement.scrollWidth") <= size[0]
         assert page.errors() == []
+
+
+def test_button_counts_what_the_field_shows(system, tmp_path):
+    def totals():
+        return [system.fetch_total(f"/fetch{name}") for name in ("", "/invoices", "/typed")]
+
+    unnamed, invoices, typed = totals()
+    with opened(f"{system.address}/#invoices/2026", tmp_path / "browser") as page:
+        page.button().click()
+        wait_for("the refusal of the name", lambda: page["message"].startswith("Not counted: a counter's name has"))
+
+        page.driver.get(f"{system.address}/#invoices")
+        page.driver.set_network_conditions(latency=150, throughput=1 << 20)
+        field = page.driver.find_element(By.ID, "name")
+        wait_for("the name of the address", lambda: field.get_property("value") == "invoices")
+        field.send_keys(Keys.CONTROL, "a", Keys.NULL, "typed")
+        time.sleep(1)  # clicks within half a second count as one
+        page.button().click()
+        wait_for("its value", lambda: page["message"] == f"Yours is {typed + 1:,}.")
+        wait_for("its total", lambda: page.count() == typed + 1)
+
+        page.driver.execute_script(SEND_INVALID_INCREMENTS)
+        time.sleep(1)
+        page.button().click()
+        wait_for("the reason", lambda: page["message"].startswith("This click was refused: `by` is '0'"))
+    assert totals() == [unnamed, invoices, typed + 1]
 
 
 @pytest.mark.skipif(not PICTURES, reason="`make pictures` takes them")

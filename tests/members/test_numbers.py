@@ -18,6 +18,7 @@ from etcd.endpoints import Endpoint
 from etcd.keys import UNKNOWN_RESULT, result_key
 from etcd.member import MemberClient
 from etcd.operations import put
+from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.docs.pages import ROOT, blocks
 from tests.members.cluster import TIMEOUT, Cluster, wait_until
 from tests.members.proxy import Proxy
@@ -43,7 +44,8 @@ def replica(own_cluster):
 @pytest.fixture(autouse=True)
 def new_counters(own_cluster, tmp_path, monkeypatch):
     """Delete the counters before each recipe, and change to an empty folder, where the recipe makes its database."""
-    own_cluster.etcdctl("del", "--prefix", "n/")
+    for prefix in ("n/", "k"):
+        own_cluster.etcdctl("del", "--prefix", prefix)
     monkeypatch.chdir(tmp_path)
 
 
@@ -107,6 +109,18 @@ def test_tickets_are_sold_up_to_the_limit(replica):
         assert [retry(shop["sell"], order) for order in ("later", "late")] == [None, 501]
 
 
+def test_returned_ticket_is_not_held_again(replica):
+    shop = run_example("Sell 500 tickets", replica)  # it sells the first one
+    shop["TICKETS"] = 2
+
+    def buy():
+        return retry(shop["sell"], shop["new_attempt"]())
+
+    assert buy() == 2
+    retry(shop["take_back"], 1)
+    assert [buy(), buy()] == [3, None]
+
+
 def test_each_year_has_its_own_series(replica, capsys):
     invoice_number = run_example("A series for each year", replica)["invoice_number"]
     assert capsys.readouterr().out == "INV-2026-00001\n"
@@ -146,6 +160,14 @@ def test_javascript_gets_all_digits_of_large_numbers(own_cluster, replica):
     [script] = examples("JavaScript", replica)
     done = subprocess.run(["node", "--input-type=module", "-"], input=script, capture_output=True, text=True)
     assert (done.stdout, done.stderr) == (f"{2**53 + 1}\n", "")
+
+
+@pytest.mark.skipif(shutil.which("node") is None, reason="`make promtool` installs Node.js, too")
+def test_javascript_takes_no_login_page_for_a_number():
+    with FakeHttpServer({"POST /increment/orders": Answer(b"<h1>Log in</h1>")}) as proxy:
+        [script] = examples("JavaScript", proxy.url)
+        done = subprocess.run(["node", "--input-type=module", "-"], input=script, capture_output=True, text=True)
+    assert (done.stdout, "Error: <h1>Log in</h1>" in done.stderr) == ("", True)
 
 
 def examples(heading, url):

@@ -82,6 +82,17 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="KeysRefused"}', value: 1}
+  - name: TotalInvalid
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_increments_total{namespace="n", outcome="spoilt"}', values: 0x30 0+1x30}
+    promql_expr_test:
+      - {eval_time: 30m, expr: *firing, exp_samples: []}
+      - eval_time: 33m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="TotalInvalid"}', value: 1}
   - name: NothingWatched
     interval: 1m
     input_series:

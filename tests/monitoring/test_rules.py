@@ -13,6 +13,7 @@ from prometheus_client import CollectorRegistry, generate_latest
 
 import backup.metrics
 import controller.metrics
+from counter.protocol.inbox import IncrementFailure
 from etcd.client import EtcdClient
 from etcd.endpoints import Endpoint
 from tests.docs.pages import ROOT
@@ -51,6 +52,12 @@ def test_programs_have_metrics_of_rules_and_dashboard():
     known = code + "".join(generate_latest(registry).decode() for registry in registries)
     names = re.findall(r"\b(?:counter|controller|backup|ha_counter)_\w+", RULES.read_text() + DASHBOARD.read_text())
     assert [name for name in names if re.sub("_(total|bucket|sum|count)$", "", name) not in known] == []
+
+
+def test_every_outcome_that_is_our_fault_alerts():
+    clients_own = {IncrementFailure.OTHER_BY, IncrementFailure.COUNTER_DELETED}
+    watched = "|".join(re.findall(r'outcome=~?"(.*?)"', " ".join(alert["expr"] for alert in ALERTS.values())))
+    assert {outcome.name.lower() for outcome in set(IncrementFailure) - clients_own} <= set(watched.split("|"))
 
 
 def test_every_alert_has_firing_test():

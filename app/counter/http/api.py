@@ -60,7 +60,7 @@ def begin_work(dependencies: Dependencies, environ: Mapping[str, Any]) -> Future
                 return replica.fetch(total_query(parameters.name(name_parts)))
             case (("GET" | "HEAD"), "", "counters", *_):
                 return replica.fetch(parameters.page(environ))
-            case (("GET" | "HEAD"), "", "healthz", *_):
+            case (("GET" | "HEAD" | "OPTIONS"), "", "healthz", *_):
                 return dependencies.count_members()
             case (("GET" | "HEAD"), "", "status", *_):
                 return dependencies.read_status()

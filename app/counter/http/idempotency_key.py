@@ -19,6 +19,27 @@ _PLAIN = re.compile(r"[A-Za-z0-9_.:-]{1,64}")
 # key.
 _HASH_BYTES = 24
 
+# What languages print for a missing value.
+_MISSING_VALUES = ("undefined", "null", "NULL", "None", "nil", "NaN")
+
+# Templates that nobody filled in: ${id}, #{id}, {{id}} and $(id), and the UUID of a variable that nobody set.
+_TEMPLATE = re.compile(
+    r"[$#{]\{ ?[.$]?[A-Za-z_][\w.$()]{0,60} ?\}|\$\([a-z_]{2,60}\)|00000000-0000-0000-0000-000000000000"
+)
+
+# More of them, such as {id}, <id>, $ID and %s. Random keys may look like these, but nearly all of them have a digit.
+_SHORT_TEMPLATE = re.compile(r"\{[\w.]*\}|<[\w-]+>|(?<![A-Za-z])\$[A-Za-z_]+$|%[sdv](?![A-Za-z])|%\(\w+\)s|\[object ")
+_DIGIT = re.compile("[0-9]")
+
+# The header's name as people vary and misspell it, without its hyphens. Other services have headers of their own, such
+# as I-Twilio-Idempotency-Token, with which their webhooks count as with any other header.
+_KEY_NAME = re.compile(r"x?i[a-z]{1,3}mpot[a-z]{3,5}(key|id|token)?")
+
+
+def is_key_name(name: str) -> bool:
+    """Return whether people mean the key by this name of a header, a parameter or a field."""
+    return _KEY_NAME.fullmatch(re.sub("[-_ ]", "", name.lower())) is not None
+
 
 def normalized_key(header: str) -> str:
     """Return the key in a header. It has 64 characters at most, and is the same with and without quotes.
@@ -31,7 +52,23 @@ def normalized_key(header: str) -> str:
         raise ValueError(
             f"must be 1 to {_MAX_LENGTH} visible characters of ASCII, or a quoted string of them and spaces"
         )
+    if _is_placeholder(key):
+        raise ValueError(
+            "must differ from increment to increment, and this is a missing value or a template that is not filled in"
+        )
     if _PLAIN.fullmatch(key):
         return key
     digest = hashlib.sha256(key.encode("ascii")).digest()[:_HASH_BYTES]
     return f"~{urlsafe_b64encode(digest).decode('ascii')}"
+
+
+def _is_placeholder(key: str) -> bool:
+    """Return whether a program has sent this key by mistake. All its increments would get the same value."""
+    if _TEMPLATE.search(key):
+        return True
+    if _DIGIT.search(key):  # as nearly always. `order-17-null` still differs from order to order
+        return False
+    words = re.split("[^A-Za-z]+", key)
+    return bool(_SHORT_TEMPLATE.search(key)) or any(
+        missing in words or missing.lower() == key.lower() for missing in _MISSING_VALUES
+    )

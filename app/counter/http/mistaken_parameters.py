@@ -1,4 +1,4 @@
-"""Parameters of an increment that a client has put into the body, or has given another name.
+"""Parameters of an increment that a client has put into the wrong place, has garbled, or has given another name.
 
 Such an increment would count, but not as the client means, and nobody would notice. So it is rejected. All other
 unknown parameters and bodies are ignored, because webhooks have bodies of their own, and caches and advertisers add
@@ -11,11 +11,12 @@ from collections.abc import Mapping
 from difflib import get_close_matches
 from io import BytesIO
 from typing import Any
-from urllib.parse import parse_qsl
+from urllib.parse import parse_qsl, unquote_plus
 
 import falcon
 from falcon.media import MultipartFormHandler
 
+from counter.http.idempotency_key import is_key_name
 from service.falcon_app import MAX_QUOTED
 
 # What other counters call `by` and `limit`, in small letters, without `-` and `_`. For example, CountAPI has `amount`,
@@ -47,20 +48,30 @@ _MIN_SIMILARITY = 0.8
 # Numbers out of range are meant as `by`, too. Python's clients may send 10 as 10.0.
 _WHOLE_NUMBER = re.compile(r"\s*[+-]?[0-9]+(\.0)?\s*")
 
+# What separates parameters, also by mistake: a second `?`, the `;` of HTML's `&amp;`, and JSON's escape for `&`.
+_SEPARATOR = re.compile(r"[&?;]|(?:\\|%5C)u0026", re.IGNORECASE)
+
+# A name and its value, with any signs around them: `limit=2`, but also ` limit[]=2` and `amp;limit:2`.
+_LOOSE_PARAMETER = re.compile(r"(?:\W|amp;)*([A-Za-z][A-Za-z_-]{0,30})\W+(.*)", re.DOTALL)
+
 
 def reject_mistaken_parameters(environ: Mapping[str, Any], body: bytes) -> None:
     """Reject an increment if its client means a `by` or a `limit` that would be ignored. Raises HTTPBadRequest."""
     parameters = parse_qsl(environ["QUERY_STRING"], keep_blank_values=True)
     names = {name.lower() for name, _ in parameters}
-    for name, value in parameters:
-        if name in _OTHER_NAMES or not _is_whole_number(value):
+    for name, value in _loose_parameters(environ["QUERY_STRING"]):
+        intended = _intended_parameter(name) if _is_whole_number(value) else None
+        if not intended or intended in names:
             continue
-        intended = _intended_parameter(name)
-        if intended and intended not in names:
+        if name.lower() == intended:
             raise falcon.HTTPBadRequest(
-                description=f"The address has {f'{name}={value}'[:MAX_QUOTED]!r}, but the parameter is called "
-                f"`{intended}`: ?{intended}=N."
+                description=f"The address has {environ['QUERY_STRING'][:MAX_QUOTED]!r}, in which `{intended}` is "
+                "garbled. Parameters look like this: ?by=N&limit=N."
             )
+        raise falcon.HTTPBadRequest(
+            description=f"The address has {f'{name}={value}'[:MAX_QUOTED]!r}, but the parameter is called "
+            f"`{intended}`: ?{intended}=N."
+        )
     # A client that has `by` in the address knows where parameters belong, so its body is for something else.
     if not body or "by" in names:
         return
@@ -70,11 +81,34 @@ def reject_mistaken_parameters(environ: Mapping[str, Any], body: bytes) -> None:
         )
 
 
+def reject_misplaced_key(environ: Mapping[str, Any], body: bytes) -> None:
+    """Reject an increment whose key is in the address, or in a body with only our parameters. Raises HTTPBadRequest."""
+    names = [name for name, _ in _loose_parameters(environ["QUERY_STRING"])]
+    content = _content(body, environ.get("CONTENT_TYPE", "")) if body else None
+    if isinstance(content, dict):
+        # `axios.post(url, {headers: {...}})` sends its options as the body.
+        if isinstance(content.get("headers"), dict) and content.keys() <= {"headers", "params"}:
+            names += content["headers"]
+        elif all(name.lower() in _OTHER_NAMES or is_key_name(name) for name in content):
+            names += content
+    if misplaced := next(filter(is_key_name, names), None):
+        raise falcon.HTTPBadRequest(
+            description=f"`{misplaced[:MAX_QUOTED]}` is in the address or the body, but the key belongs in the header "
+            "Idempotency-Key."
+        )
+
+
+def _loose_parameters(query: str) -> list[tuple[str, str]]:
+    """Return the names and values that a person would read in a query, however garbled it is."""
+    matches = (_LOOSE_PARAMETER.fullmatch(unquote_plus(part)) for part in _SEPARATOR.split(query))
+    return [(match[1], match[2]) for match in matches if match]
+
+
 def _intended_parameter(name: str) -> str | None:
-    """Return the parameter that people mean by an unknown name, or None if they mean something else."""
+    """Return the parameter that people mean by a name, or None if they mean something else."""
     plain_name = re.sub("[-_]", "", name.lower())
     for parameter, other_names in _OTHER_NAMES.items():
-        if plain_name in other_names:
+        if plain_name == parameter or plain_name in other_names:
             return parameter
     is_short = len(plain_name) <= _MAX_MISSPELLED_LENGTH
     return "limit" if is_short and get_close_matches(plain_name, ["limit"], cutoff=_MIN_SIMILARITY) else None

@@ -8,7 +8,8 @@ from urllib.parse import parse_qsl
 import falcon
 
 from counter.http.idempotency_key import normalized_key
-from counter.http.mistaken_parameters import reject_mistaken_parameters
+from counter.http.mistaken_parameters import reject_misplaced_key, reject_mistaken_parameters
+from counter.http.wsgi import MISSPELLED_KEY_HEADER
 from counter.protocol.queries import TotalsQuery, page_query
 from service.falcon_app import MAX_QUOTED
 
@@ -23,6 +24,13 @@ _MAX_BY = 1_000_000
 
 # JavaScript can't represent all larger numbers.
 _MAX_LIMIT = 2**53 - 1
+
+# Headers in which browsers and Turbo name the purpose of a request, and those that Next.js and htmx send only in
+# advance.
+_PURPOSE_HEADERS = {"HTTP_SEC_PURPOSE", "HTTP_X_SEC_PURPOSE", "HTTP_PURPOSE", "HTTP_X_PURPOSE", "HTTP_X_MOZ"}
+_PREFETCH_HEADERS = {"HTTP_NEXT_ROUTER_PREFETCH", "HTTP_X_MIDDLEWARE_PREFETCH", "HTTP_HX_PRELOADED"}
+_SUSPECT_HEADERS = _PURPOSE_HEADERS | _PREFETCH_HEADERS
+_IN_ADVANCE = re.compile("prefetch|prerender|preview", re.IGNORECASE)
 
 
 def name(path_parts: Sequence[str]) -> str:
@@ -42,6 +50,8 @@ def by(environ: Mapping[str, Any]) -> int:
     if not body and not environ["QUERY_STRING"]:  # as nearly always
         return 1
     reject_mistaken_parameters(environ, body)
+    if _key_header(environ) is None:
+        reject_misplaced_key(environ, body)
     return _whole_number("by", _parameter(environ, "by", "1"), 1, _MAX_BY)
 
 
@@ -55,8 +65,10 @@ def limit(environ: Mapping[str, Any]) -> int | None:
 
 def key(environ: Mapping[str, Any]) -> str | None:
     """Return an increment's normalized key, or None if it has no key."""
-    header = environ.get("HTTP_IDEMPOTENCY_KEY")
+    header = _key_header(environ)
     if header is None:
+        if misspelled := environ.get(MISSPELLED_KEY_HEADER):
+            raise falcon.HTTPBadRequest(description=f"The header {_quote(misspelled)} must be called Idempotency-Key.")
         return None
     try:
         return normalized_key(header)
@@ -66,13 +78,20 @@ def key(environ: Mapping[str, Any]) -> str | None:
 
 def reject_prefetch(environ: Mapping[str, Any]) -> None:
     """Reject an increment that a browser sends before its user opens the address."""
-    if "prefetch" in environ.get("HTTP_SEC_PURPOSE", environ.get("HTTP_PURPOSE", "")):
-        raise falcon.HTTPForbidden(description="An increment is counted when somebody asks for it, not in advance.")
+    for header in environ.keys() & _SUSPECT_HEADERS:
+        if header in _PREFETCH_HEADERS or _IN_ADVANCE.search(environ[header]):
+            raise falcon.HTTPForbidden(description="An increment is counted when somebody asks for it, not in advance.")
 
 
 def page(environ: Mapping[str, Any]) -> TotalsQuery:
     """Return the query for the page of counters that a request selects."""
     return page_query(_parameter(environ, "prefix", ""), _parameter(environ, "after", ""), PAGE_SIZE)
+
+
+def _key_header(environ: Mapping[str, Any]) -> str | None:
+    """Return the header with the key. Go's HTTP client repeats a request on its own if it has either of these two."""
+    header: str | None = environ.get("HTTP_IDEMPOTENCY_KEY", environ.get("HTTP_X_IDEMPOTENCY_KEY"))
+    return header
 
 
 def _whole_number(parameter: str, text: str, minimum: int, maximum: int) -> int:

@@ -21,6 +21,9 @@ ARRIVED = "counter.arrived"
 PARSE_ERROR = "counter.parse_error"
 PENDING = "counter.pending"
 
+# See `Parser.misspelled_key_header`.
+MISSPELLED_KEY_HEADER = "counter.misspelled_key_header"
+
 
 def environ_of(request: Parser) -> dict[str, Any]:
     """Return the WSGI environment of a request that has arrived or was rejected."""
@@ -32,6 +35,7 @@ def environ_of(request: Parser) -> dict[str, Any]:
         "wsgi.errors": sys.stderr,
         "wsgi.input": request.get_body_stream(),
         PARSE_ERROR: request.error,
+        MISSPELLED_KEY_HEADER: request.misspelled_key_header,
     }
 
 

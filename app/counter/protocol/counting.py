@@ -9,7 +9,7 @@ etcd or the replica that commits for all returns the outcome.
 """
 
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from aetcd.rpc import RangeRequest
 
@@ -19,6 +19,8 @@ from counter.protocol.commit import Batch, BatchOutcome, apply_increments, commi
 from counter.protocol.epoch_joiner import EpochJoiner, OwnReceipt
 from counter.protocol.epoch_state import Total
 from counter.protocol.inbox import Inbox, IncrementFailure, IncrementOutcome, PendingIncrement
+from counter.protocol.queries import read_totals, total_query
+from counter.protocol.write_back import write_back_totals
 from etcd import keys
 from etcd.errors import EtcdError, EtcdRefusedError
 
@@ -55,7 +57,10 @@ class CountingLoop:
         try:
             if self.receipt is None:
                 self.receipt = self._joiner.step(self._inbox.keys_in_doubt())
-            elif len(self._inbox):
+                return
+            if self._joiner.epoch_state.lowered_totals:
+                write_back_totals(self._joiner.epoch_state, self.receipt)
+            if len(self._inbox):
                 self._count(self.receipt)
             elif not self._joiner.epoch_state.cluster.read(RangeRequest(key=self.receipt.key.encode())).kvs:
                 raise ReceiptLostError
@@ -164,13 +169,20 @@ class CountingLoop:
 
     def _settle_blocked(self, increments: Sequence[PendingIncrement], outcome: BatchOutcome) -> None:
         """Settle the increments that kept their batch from being counted. The others wait for the next batch."""
+        results = {
+            each: outcome.blocking_keys[each.result_key]
+            for each in increments
+            if each.result_key is not None and each.result_key in outcome.blocking_keys
+        }
+        try:
+            totals = self._totals_since(results)
+        except (EtcdError, ReceiptLostError):
+            self._inbox.put_back(increments)
+            raise
         remaining = []
         for increment in increments:
-            if (
-                increment.result_key is not None
-                and (result := outcome.blocking_keys.get(increment.result_key)) is not None
-            ):
-                increment.settle(outcome_from_result(result, increment.by))
+            if increment in results:
+                increment.settle(outcome_from_result(results[increment], increment.by, totals[increment.name]))
             elif (total := outcome.blocking_keys.get(keys.total_key(increment.name))) is not None:
                 hint = keys.repair_hint(increment.name)
                 _log.error("the counter %r can't be raised: its total in etcd is %r. %s", increment.name, total, hint)
@@ -178,6 +190,19 @@ class CountingLoop:
             else:
                 remaining.append(increment)
         self._inbox.put_back(remaining)
+
+    def _totals_since(self, results: Mapping[PendingIncrement, bytes]) -> dict[str, int | None]:
+        """Return totals of these increments' counters that are no older than their results. None is an invalid one.
+
+        Usually, the known totals show that already. If one is below a result, it may only lag, so it is read.
+        """
+        state = self._joiner.epoch_state
+        totals: dict[str, int | None] = {each.name: state.total_of(each.name).value for each in results}
+        doubtful = {
+            each.name for each, result in results.items() if keys.first_number(result) > (totals[each.name] or 0)
+        }
+        current = read_totals(state, [total_query(name) for name in sorted(doubtful)])
+        return totals | {name: current[total_query(name)].get(name, 0) for name in doubtful}
 
     def _mark_in_doubt(self, increments: Sequence[PendingIncrement]) -> None:
         """Mark increments of which nobody can find out any more whether they were counted.
@@ -192,9 +217,14 @@ class CountingLoop:
         self._inbox.put_back(increment for increment in increments if increment.result_key is not None)
 
 
-def outcome_from_result(result: bytes, by: int) -> IncrementOutcome:
-    """Return the outcome of an increment whose key already has a result. `by` is by how much it raises."""
+def outcome_from_result(result: bytes, by: int, total: int | None) -> IncrementOutcome:
+    """Return the outcome of an increment whose key already has a result.
+
+    `by` is by how much the increment raises, and `total` its counter's total, or None if that is invalid.
+    """
     if result == keys.UNKNOWN_RESULT:
         return IncrementFailure.VALUE_LOST
     value, _, counted_by = result.partition(b" ")
+    if total is not None and int(value) > total:
+        return IncrementFailure.COUNTER_DELETED
     return int(value) if int(counted_by or 1) == by else IncrementFailure.OTHER_BY

@@ -62,6 +62,7 @@ class EpochState:
             takes longer to find the oldest one, the more were deleted before it.
         receipts: All replicas' present receipts, by key.
         invalid_totals: The counters whose totals a person has made invalid. They can't be raised.
+        lowered_totals: The counters for which etcd may have a smaller total than `totals` has.
         own_receipts: The keys of the receipts that this replica has had, or has requested.
         is_closed: Whether the epoch is over.
     """
@@ -74,6 +75,7 @@ class EpochState:
     results: OrderedDict[bytes, tuple[bytes, int]] = field(default_factory=OrderedDict)
     receipts: dict[str, Receipt] = field(default_factory=dict)
     invalid_totals: set[str] = field(default_factory=set)
+    lowered_totals: set[str] = field(default_factory=set)
     own_receipts: set[str] = field(default_factory=set)
     is_closed: bool = False
     _lock: threading.Lock = field(default_factory=threading.Lock, repr=False)
@@ -128,6 +130,7 @@ class EpochState:
             current = self.total_of(name)
             if previous.value > current.value and 0 < current.first_seen <= previous.last_seen:
                 self.totals[name] = current._replace(value=previous.value)
+                self.lowered_totals.add(name)
 
     def apply_revision(self, revision: Revision) -> None:
         """Apply all changes of one revision, which the watch has delivered."""
@@ -178,8 +181,13 @@ class EpochState:
             return  # it is older than all that is known, and its key may have been deleted since
         is_same_key = new.first_seen <= known.last_seen
         if is_same_key and (new.value < known.value or new.mod_revision < known.mod_revision):
-            new = Total(*map(max, known, new))._replace(first_seen=min(known.first_seen, new.first_seen))
-        self.totals[name] = new
+            self.totals[name] = Total(*map(max, known, new))._replace(first_seen=min(known.first_seen, new.first_seen))
+            # Answers and the watch overtake each other, so the smaller total may have arrived first.
+            earlier, later = sorted((known, new), key=lambda total: total.mod_revision)
+            if later.value < earlier.value and later.mod_revision > earlier.mod_revision:
+                self.lowered_totals.add(name)
+        else:
+            self.totals[name] = new
 
     def _update_result(self, key: bytes, result: bytes, revision: int) -> None:
         known = self.results.pop(key, (result, 0))  # and added again below, as the newest

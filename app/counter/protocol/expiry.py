@@ -4,6 +4,8 @@ The results have no leases, because a lease would double the memory that each re
 replica goes through all results again and again, a slice at a time, and deletes the old ones. It knows a result's age
 from its revision, because the key `ages` says which revision was the newest at which time. This key is in etcd, so
 another replica can continue the work, also after a restore.
+
+A node's clock may be wrong by days, so each pass makes the results older by a bounded time only.
 """
 
 import time
@@ -19,6 +21,9 @@ from etcd.operations import delete, put, unchanged
 
 # Seconds that one pass through all results takes.
 PASS_DURATION = 600.0
+
+# The most seconds by which one pass makes the results older. A wrong clock deletes them only so much too early.
+MAX_AGING = int(2 * PASS_DURATION)
 
 # The keys at which the slices begin, and the end of the last one. etcd has room for two million results. Then each of
 # the 1024 slices has two thousand, which etcd reads in milliseconds.
@@ -38,8 +43,12 @@ def delete_old_results(cluster: Cluster, retention: float, wait: Callable[[float
     ages = cluster.read(RangeRequest(key=keys.AGES))
     # Pairs of a time, in seconds since 1970, and the newest revision at that time. The oldest come first.
     _, *numbers = keys.parse_numbers(keys.AGES, ages.kvs[0].value) if ages.kvs else [0]
-    dated_revisions = [*zip(numbers[::2], numbers[1::2], strict=False), (int(time.time()), ages.header.revision)]
-    old_revisions = [revision for timestamp, revision in dated_revisions if timestamp <= time.time() - retention]
+    now = int(time.time())
+    dated_revisions = [
+        *_without_jump([*zip(numbers[::2], numbers[1::2], strict=False)], now),
+        (now, ages.header.revision),
+    ]
+    old_revisions = [revision for timestamp, revision in dated_revisions if timestamp <= now - retention]
     for start, end in pairwise(_BOUNDS):
         request = RangeRequest(key=start, range_end=end, keys_only=True, max_mod_revision=max(old_revisions, default=1))
         remaining = cluster.read(request).kvs
@@ -56,3 +65,13 @@ def delete_old_results(cluster: Cluster, retention: float, wait: Callable[[float
     value = " ".join(["0", *(f"{timestamp} {revision}" for timestamp, revision in needed_revisions)]).encode()
     mod_revision = ages.kvs[0].mod_revision if ages.kvs else 0
     cluster.transact(TxnRequest(compare=[unchanged(keys.AGES, mod_revision)], success=[put(keys.AGES, value)]))
+
+
+def _without_jump(dated_revisions: list[tuple[int, int]], now: int) -> list[tuple[int, int]]:
+    """Return the pairs with all times shifted alike, so that the last one is 0 to MAX_AGING seconds before `now`."""
+    if not dated_revisions:
+        return []
+    elapsed = now - dated_revisions[-1][0]
+    jump = elapsed - min(max(elapsed, 0), MAX_AGING)
+    # A clock that is back at 1970 would make some times negative.
+    return [(max(timestamp + jump, 0), revision) for timestamp, revision in dated_revisions]

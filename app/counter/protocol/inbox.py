@@ -27,6 +27,7 @@ class IncrementFailure(Enum):
     NO_ROOM = "no room"  # not accepted; an earlier request with its key may have been counted
     SPOILT = "its total in etcd is invalid"  # not counted
     OTHER_BY = "another increment has this key"  # which raised the counter by another number
+    COUNTER_DELETED = "its key has a value that the counter has yet to reach"  # not counted
 
 
 # The increment's value, or the reason why there is none. The value of an increment that reserves several numbers is the

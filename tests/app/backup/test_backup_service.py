@@ -244,7 +244,7 @@ def test_journal_has_no_gap_after_etcd_outage(client, store):
     wait_until(lambda: has_all_revisions(client, store))
     store.is_down = True
     wait_until(lambda: journal_status(client)["problem"])
-    store.put(b"n/", b"9\n")  # invalid, too
+    store.put(b"n/", b"9,0")  # invalid, too
     store.compact()
     store.is_down = False
     wait_until(lambda: snapshot_reasons(client) == ["epoch", "log"])

@@ -237,7 +237,7 @@ def test_replica_closes_in_time_without_etcd(start, store, monkeypatch):
     wait_until(lambda: not any(thread.is_alive() for thread in replica._threads))
 
 
-@pytest.mark.parametrize("total", [b"many", b"1000\n"])
+@pytest.mark.parametrize("total", [b"many", b"1,000"])
 def test_invalid_total_stops_only_its_own_counter(start, store, caplog, total):
     store.put(total_key("a"), total)
     replica = start()
@@ -250,3 +250,29 @@ def test_invalid_total_stops_only_its_own_counter(start, store, caplog, total):
     store.put(total_key("a"), b"1000")
     assert value_of(replica.increment("a")) == 1001
     wait_until(lambda: not replica.epoch_state.invalid_totals)
+
+
+@pytest.mark.parametrize("smaller", [b"7000", b"0", b" 12\n"])
+def test_lowered_total_is_written_back(start, store, caplog, smaller):
+    replica = start()
+    store.put(total_key("invoices"), b"7000\n")
+    assert [value_of(replica.increment("invoices")) for _ in range(3)] == [7001, 7002, 7003]
+
+    store.put(total_key("invoices"), smaller)
+
+    wait_until(lambda: "total written back" in caplog.text)
+    assert store.values[total_key("invoices")] == b"7003"
+    replica.close()
+    assert value_of(start().increment("invoices")) == 7004
+
+
+def test_key_of_deleted_counter_gets_no_value(start, store):
+    replica = start()
+    assert value_of(replica.increment("orders", 41999, "old-count")) == 41999
+
+    store.delete(total_key("orders"))
+
+    wait_until(lambda: not replica.epoch_state.totals)
+    for each in (replica, start()):  # only the first one remembers the result
+        assert each.increment("orders", 41999, "old-count").result(60) is IncrementFailure.COUNTER_DELETED
+    assert value_of(replica.increment("orders", 41999, "another")) == 41999

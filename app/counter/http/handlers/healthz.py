@@ -21,6 +21,11 @@ class Healthz:
 
     on_head = on_get
 
+    def on_options(self, request: falcon.Request, response: falcon.Response) -> None:
+        """Answer with the status of GET, because HAProxy's health checks send OPTIONS by default."""
+        response.set_header("Allow", "GET, HEAD")
+        self.response_body(request.env[PENDING])
+
     def response_body(self, member_count: Future[int]) -> bytes:
         count: int = result(member_count)
         if self._is_stopping():

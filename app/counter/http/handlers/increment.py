@@ -1,6 +1,6 @@
 import falcon
 
-from counter.http.responses import json_body, respond_with_value, result
+from counter.http.responses import UnknownOutcomeError, json_body, respond_with_value, result
 from counter.http.wsgi import PENDING
 from counter.metrics import Metrics
 from counter.protocol.commit import OverLimit
@@ -62,9 +62,16 @@ def _http_error(outcome: IncrementFailure, name: str, *, is_etcd_full: bool) -> 
         case IncrementFailure.SPOILT:
             return falcon.HTTPServiceUnavailable(description=f"not counted: {repair_hint(name)}")
         case IncrementFailure.VALUE_LOST:
-            return falcon.HTTPConflict(
+            return UnknownOutcomeError(
+                falcon.HTTP_409,
                 description="The value of this increment is unknown, and also whether it was counted, because etcd "
-                "lost its data in the meantime. With this key, it will not be counted again. To count, use another key."
+                "lost its data in the meantime. With this key, it will not be counted again. To count, use another "
+                "key.",
+            )
+        case IncrementFailure.COUNTER_DELETED:
+            return falcon.HTTPConflict(
+                description="not counted: this Idempotency-Key has a value that is above the counter's total, so the "
+                "counter was deleted after the key was counted. To count, use another key."
             )
         case IncrementFailure.OTHER_BY:
             return falcon.HTTPUnprocessableEntity(
@@ -75,8 +82,9 @@ def _http_error(outcome: IncrementFailure, name: str, *, is_etcd_full: bool) -> 
                 description="There is no room for more keys or counters now, so this increment was not counted. "
                 "Please repeat it later, with the same key."
             )
-    return falcon.HTTPServiceUnavailable(
+    return UnknownOutcomeError(
+        falcon.HTTP_503,
         description="unknown: repeat with the same Idempotency-Key. etcd did not confirm this increment, so it may or "
         "may not have been counted. Without a key, a repeat may count twice."
-        + (f" It {reason}." if is_etcd_full else "")
+        + (f" It {reason}." if is_etcd_full else ""),
     )

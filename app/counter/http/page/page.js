@@ -24,19 +24,23 @@ async function getJson(address) {
   return response.json();
 }
 
-// The counter's name stands after a # in the page's address, so people can bookmark it. Without one, the page shows the
-// counter without a name.
+// The field has the counter's name, and is empty for the counter without a name. The name also stands after a # in the
+// page's address, so people can bookmark it.
 
-const counter = location.hash.match(/^#(?!\.\.?$)([\w.~-]{1,100})$/)?.[1] ?? "";
-const withCounter = (path) => (counter ? `${path}/${counter}` : path);
+const withCounter = (path, name) => (name ? `${path}/${name}` : path);
 
-$("name").value = counter;
+function showNameOfAddress() {
+  $("name").value = location.hash.slice(1);
+}
+
+showNameOfAddress();
+addEventListener("hashchange", showNameOfAddress);
 $("name").addEventListener("change", ({ target }) => target.reportValidity() && (location.hash = target.value));
 $("name").addEventListener("input", async ({ target }) => {
+  setText("count", "–");
   const { counters } = await getJson(`counters?prefix=${encodeURIComponent(target.value)}`);
   $("names").replaceChildren(...counters.map(({ name }) => new Option(name)));
 });
-addEventListener("hashchange", () => location.reload());
 
 // The state of the system
 
@@ -66,6 +70,14 @@ function showStatus({ troubles, rates, pod, node, replicas, members, backup, epo
   setText("journal", backup?.log_lag == null ? missingText : `${backup.log_lag.toFixed(1)} s behind`);
   setText("epoch", formatNumber(epoch));
   setText("controller", controller ?? "not known");
+}
+
+async function showCount(status) {
+  const { value: name, validity } = $("name");
+  if (!validity.valid) return setText("count", "–");
+  const count = name ? (await getJson(withCounter("fetch", name)).catch(() => null))?.value : status.count;
+  if (count != null && name === $("name").value) setText("count", formatNumber(count));
+  $("count").style.setProperty("--length", $("count").textContent.length);
 }
 
 function showState(troubles) {
@@ -103,9 +115,7 @@ async function poll() {
       const status = await getJson("status");
       showStatus(status);
       failures = 0;
-      const count = counter ? (await getJson(withCounter("fetch")).catch(() => null))?.value : status.count;
-      if (count != null) setText("count", formatNumber(count));
-      $("count").style.setProperty("--length", $("count").textContent.length);
+      await showCount(status);
     } catch {
       // A single failure may come from a replica that has just stopped. The next connection reaches another one.
       if (++failures > 1) {
@@ -121,22 +131,27 @@ async function poll() {
 let isCounting = false;
 let lastClick = -Infinity;
 
-async function increment(key) {
-  const response = await fetch(`${BASE_URL}${withCounter("increment")}`, {
+async function increment(name, key) {
+  const response = await fetch(`${BASE_URL}${withCounter("increment", name)}`, {
     method: "POST",
     headers: { "Idempotency-Key": key },
     signal: AbortSignal.timeout(TIMEOUT),
   });
   if (response.status === 409) return "This click may have been counted, but its number is lost.";
+  if (response.status >= 400 && response.status < 500) {
+    // A proxy's error is not JSON.
+    const { message } = await response.json().catch(() => ({}));
+    return `This click was refused: ${message ?? `error ${response.status}`}`;
+  }
   if (!response.ok) throw new Error(response.status);
   return `Yours is ${formatNumber((await response.json()).value)}.`;
 }
 
-async function submitIncrement() {
+async function submitIncrement(name) {
   const key = crypto.getRandomValues(new Uint32Array(4)).join("-"); // randomUUID needs HTTPS
   for (isCounting = true; isCounting; ) {
     try {
-      setText("message", await increment(key));
+      setText("message", await increment(name, key));
       isCounting = false;
     } catch {
       setText("message", "No answer yet. Asking again: it is counted once.");
@@ -149,7 +164,9 @@ document.querySelector("form").addEventListener("submit", (event) => {
   event.preventDefault();
   const isDoubleClick = event.timeStamp - lastClick < DOUBLE_CLICK_INTERVAL;
   lastClick = event.timeStamp;
-  if (!isDoubleClick && !isCounting) submitIncrement();
+  if (isDoubleClick || isCounting) return;
+  if ($("name").reportValidity()) submitIncrement($("name").value);
+  else setText("message", `Not counted: a counter's name has ${$("name").title}.`);
 });
 
 poll();

@@ -58,3 +58,31 @@ def test_long_key_is_rejected_quickly():
     for header in ('"' + "\\" * 16_000, '"' + "a" * 16_000, "a" * 16_000):
         with pytest.raises(ValueError, match="must be"):
             normalized_key(header)
+
+
+@pytest.mark.parametrize(
+    "header",
+    [
+        *("undefined", "NULL", "none", '"null"', "order-undefined", "shop:None", "<nil>", "NaN", '"[object Object]"'),
+        *("${orderId}", "shop1-${order.id}", "{{$guid}}", '"{{ order_id }}"', "#{id}", "$(uuidgen)", "order-{id}"),
+        *("{}", "<key>", "$KEY", "order-%s", "%(id)s", "00000000-0000-0000-0000-000000000000"),
+    ],
+)
+def test_missing_value_or_template_is_rejected(header):
+    with pytest.raises(ValueError, match="a missing value or a template"):
+        normalized_key(header)
+
+
+@pytest.mark.parametrize(
+    "header",
+    [
+        "order-17-null",
+        "annulled",
+        "Nancy-nile",
+        "old-count",
+        "{8e03978e-40d5-43dd-bc93-6894a57f9324}",
+        "<a1@b.example>",
+    ],
+)
+def test_similar_key_is_accepted(header):
+    assert normalized_key(header)

@@ -132,3 +132,47 @@ def test_other_parameters_are_ignored(client, query):
 
 def test_other_names_are_ignored_beside_the_parameter(client):
     assert post(client, "by=2&amount=500").json["value"] == 2
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        *("by=2&amp;limit=2", "by=2&amp;amp;limit=2", "limit=9&amp;by=2", "by=2&amp%3Blimit=2", r"a=b\u0026limit=2"),
+        *("a=b?limit=2", "a=b;limit=2", "a&?limit=2", "%20limit=2", "limit%20=2", "limit%3D2", "limit[]=2", "by:2"),
+    ],
+)
+def test_garbled_parameter_is_refused(client, replica, query):
+    result = post(client, query)
+    assert (result.status_code, "garbled" in result.json["message"]) == (400, True)
+    assert replica.epoch_state.totals == {}
+
+
+@pytest.mark.parametrize(
+    "query",
+    ["sort_by=2", "page[limit]=2", "a=b&amp;c=2", "next=%2F%3Fa%3Db%26limit%3D2", "limit=5&amp;limit=5", "by2=2"],
+)
+def test_parameters_of_others_are_not_garbled(client, query):
+    assert post(client, query).json["value"] == 1
+
+
+@pytest.mark.parametrize(
+    ("query", "body"),
+    [
+        ("idempotency_key=a", ""),
+        ("by=2&Idempotency-Key=17", ""),
+        ("a=b&amp;idempotencyKey=a", ""),
+        ("", '{"idempotency_key": "a"}'),
+        ("by=2", "idempotency-key=a"),
+        ("", '{"headers": {"Idempotency-Key": "a"}}'),
+    ],
+)
+def test_key_outside_the_headers_is_refused(client, query, body):
+    result = post(client, query, body=body)
+    assert (result.status_code, "belongs in the header" in result.json["message"]) == (400, True)
+
+    with_header = client.simulate_post("/increment", query_string=query, body=body, headers={"Idempotency-Key": "a"})
+    assert with_header.status_code == 200
+
+
+def test_webhook_with_its_own_key_counts(client):
+    assert post(client, body='{"event": "paid", "idempotency_key": "a"}').json["value"] == 1

@@ -50,6 +50,9 @@ SERVED = {
     "a query that is not encoded as it should be": (target(b'/increment?a=%zz|{"b"}'), 200),
     "more slashes than it needs": (target(b"//fetch//orders/"), 200),
     "a whole address": (target(b"http://a.host:80/increment"), 200),
+    "a whole address with TLS": (target(b"https://a.host/increment"), 200),
+    "a webhook's own header for repeats": (header(b"I-Twilio-Idempotency-Token: a"), 200),
+    "a misspelled key beside the key": (header(b"Idempotency_Key: a\r\nIdempotency-Key: a"), 200),
     "OPTIONS for the server as a whole": (line(b"OPTIONS * HTTP/1.1"), 200),
     "an IPv6 address": (b"GET /increment HTTP/1.1\r\nHost: [::1]:80\r\n\r\n", 200),
     "letters of no ASCII in a value": (header("X-Name: é".encode()), 200),
@@ -63,6 +66,12 @@ SERVED = {
 }
 REFUSED = {
     "two spaces in the start line": (line(b"GET  /increment HTTP/1.1"), 400),
+    "lines that end with LF alone": (b"GET /increment HTTP/1.1\nHost: a.host\n\n", 400),
+    "a first line that ends with LF alone": (b"GET /increment HTTP/1.1\n", 400),
+    **{
+        f"a key as {name}": (header(f"{name}: a".encode()), 400)
+        for name in ("Idempotency_Key", "IdempotencyKey", "Idempotence-Key", "Indempotency-Key", "X-Idempotency-Id")
+    },
     "a method alone": (line(b"GET"), 400),
     "the start of TLS": (b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n", 400),
     "the start of HTTP/2": (b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", 400),

@@ -30,7 +30,7 @@ Mutation = Callable[[], AbstractContextManager]
 
 
 def _without_comparisons(kind: str, *prefixes: bytes) -> Mutation:
-    """Leave out comparisons of keys with these prefixes, in transactions of one kind: "commit" or "merge"."""
+    """Leave out comparisons of keys with these prefixes, in transactions of one kind: "commit", "merge" or "other"."""
 
     def mutate(request: TxnRequest) -> TxnRequest:
         if _transaction_kind(request) != kind:
@@ -45,7 +45,7 @@ def _transaction_kind(request: TxnRequest) -> str:
     puts = [each.request_put for each in request.success if each.HasField("request_put")]
     if any(put.key.startswith(keys.VIEW_PREFIX) for put in puts):
         return "merge"
-    return "commit" if any(put.ignore_lease for put in puts) else ""
+    return "commit" if any(put.ignore_lease for put in puts) else "other"
 
 
 def _replacing(owner: object, name: str, replacement: Callable) -> Mutation:
@@ -185,6 +185,16 @@ RULES: dict[str, Mutation] = {
     "a total never goes down": _replacing(EpochState, "_update_total", _keep_newest_total),
     "a total does not go down when everything is read again": _replacing(
         EpochState, "keep_larger_totals", lambda *_: None
+    ),
+    "a replica writes a larger total back": _replacing(
+        counting, "write_back_totals", lambda _, state, __: state.lowered_totals.clear()
+    ),
+    "writing back compares the total": _without_comparisons("other", keys.TOTAL_PREFIX),
+    "a key of a deleted counter gets no value": _replacing(
+        counting, "outcome_from_result", lambda original, result, by, _: original(result, by, None)
+    ),
+    "a known total that is below a result may only lag": _replacing(
+        counting, "read_totals", lambda _, state, queries: {query: {} for query in queries}
     ),
     "another count epoch forgets larger totals": _replacing(EpochJoiner, "_enter_epoch", _keep_all_totals),
     "a deleted counter begins at 0 again": _replacing(

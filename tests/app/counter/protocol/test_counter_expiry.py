@@ -26,29 +26,57 @@ def count_results(store):
     return sum(key.startswith(b"k") for key in store.values)
 
 
-def test_results_are_deleted_after_the_retention(store, delete_old, clock):
+@pytest.fixture
+def wait(delete_old, clock, monkeypatch):
+    """Return a function that lets time pass, with the passes that happen meanwhile."""
+    monkeypatch.setattr(expiry, "_BOUNDS", [expiry._BOUNDS[0], expiry._BOUNDS[-1]])  # one slice is quicker
+
+    def wait(seconds):
+        for _ in range(int(seconds // expiry.PASS_DURATION)):
+            clock.now += expiry.PASS_DURATION
+            delete_old()
+
+    return wait
+
+
+def test_results_are_deleted_after_the_retention(store, delete_old, wait):
     put(store, "a", "b")
     delete_old()
-    clock.now += DAY / 2
+    wait(DAY / 2)
     put(store, "c")
     delete_old()
     store.restore(store.snapshot())
-    clock.now += DAY / 2 - 1
-    delete_old()
+    wait(DAY / 2 - expiry.PASS_DURATION)
     assert count_results(store) == 3
-    clock.now += 1
-    delete_old()
+    wait(expiry.PASS_DURATION)
     assert [name for name in "abc" if result_key("", name) in store.values] == ["c"]
-    clock.now += DAY / 2
-    delete_old()
+    wait(DAY / 2)
     assert count_results(store) == 0
 
 
-def test_key_ages_stays_small(store, delete_old, clock):
-    for _ in range(25):
-        delete_old()
-        clock.now += DAY / 10
-    assert len(store.values[b"ages"].split()) // 2 == pytest.approx(10, abs=2)
+def test_pass_deletes_in_all_slices(store):
+    put(store, *map(str, range(300)))
+    delete_old_results(Cluster(store, store.cluster), 0, lambda _: False)
+    assert count_results(store) == 0
+
+
+@pytest.mark.parametrize("jump", [3 * DAY, -3 * DAY, 3650 * DAY])
+def test_jump_of_the_clock_ages_results_little(store, delete_old, wait, clock, jump):
+    clock.now = 20_000 * DAY
+    put(store, "a")
+    delete_old()
+    for change in (jump, -jump):
+        clock.now += change
+        wait(3600)
+    wait(DAY - 3 * 3600)
+    assert count_results(store) == 1
+    wait(2 * 3600)
+    assert count_results(store) == 0
+
+
+def test_key_ages_stays_small(store, wait):
+    wait(2.5 * DAY)
+    assert len(store.values[b"ages"].split()) // 2 == pytest.approx(DAY / expiry.PASS_DURATION, abs=2)
 
 
 def test_pass_is_spread_out_and_can_be_stopped(store, delete_old):

@@ -18,6 +18,8 @@ QUICKLY_MISSED_RULES = (
     "if the receipt is gone, only a first attempt is known not to be counted",
     "a total never goes down",
     "a total does not go down when everything is read again",
+    "a replica writes a larger total back",
+    "a key of a deleted counter gets no value",
     "a deleted counter begins at 0 again",
     "clients receive the largest total that is known",
     "a replica uses no answer of another cluster",

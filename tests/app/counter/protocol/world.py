@@ -336,6 +336,8 @@ class World:
         if response.succeeded and puts:
             for name, total in assumed_totals(request).items():
                 self._check_total(name, total, pairs.get(keys.total_key(name)))
+            if before.restored_view is None and not assumed_totals(request):
+                self._check_write_back(puts, pairs)
             if before.restored_view is not None:
                 self._note_merging(
                     puts, before, [pair for key, pair in pairs.items() if key.startswith(keys.VIEW_PREFIX)]
@@ -362,6 +364,15 @@ class World:
             raise ViolationError("a commit goes on from a wrong total")
         if total < peak:  # this replica has never seen the larger one
             self._forget_seen(name)
+
+    def _check_write_back(self, puts: dict[bytes, bytes], pairs: Any) -> None:
+        """Check the totals that a replica writes without a batch. `pairs` are etcd's keys before that."""
+        for key in (key for key in puts if key.startswith(keys.TOTAL_PREFIX)):
+            self.event_counts["write back"] += 1
+            pair, name = pairs.get(key), keys.counter_name(key)
+            peak = self.largest_totals[self.epoch.count_epoch, name, pair.create_revision] if pair else 0
+            if not (pair and int(pair.value) < int(puts[key]) <= peak):
+                raise ViolationError("a replica writes back a total that the counter's key has never had, or lowers it")
 
     def _note_largest_totals(self) -> None:
         for name, total in self._totals().items():
@@ -600,6 +611,8 @@ class World:
             if increment.result_key is None and increment.limit is not None and outcome > increment.limit:
                 raise ViolationError("a value exceeds its limit")
             self.return_value(epoch.count_epoch, increment, outcome, receipt.key if receipt else "")
+        elif outcome is IncrementFailure.COUNTER_DELETED and not self.has_lowered_total:
+            self._report_missing("a key's value is above its counter's total", receipt.key if receipt else "")
         elif outcome is IncrementFailure.NOT_COUNTED and any(
             increment_id is increment for _, increment_id, _ in self.history.counted.values()
         ):
@@ -652,9 +665,53 @@ class World:
                     self.start(replica, "step", replica.step)
         raise ViolationError("the replicas' work does not end")
 
+    def lower_total_and_restart_replicas(self) -> None:
+        """Have a person write a smaller total, and then replace the replicas one by one. The total must survive."""
+        self._catch_up()
+        total = self._totals().get("a", 0)
+        if not total:
+            return
+        self.has_lowered_total = True
+        self.etcd.put(keys.total_key("a"), b"%d" % self.rng.randrange(total))
+        for replica in [each for each in self.replicas if each.is_alive]:
+            self._catch_up()
+            self.do_event("leave", replica)
+            self.do_event("take a step", replica)
+        self.finish()
+        if self._totals()["a"] < total:
+            raise ViolationError("new replicas go on from a smaller total")
+
+    def delete_counter_and_repeat_keys(self) -> None:
+        """Have a person delete a counter, and clients repeat its keys. These must not get their old values."""
+        self.has_lowered_total = True
+        self.etcd.delete(keys.total_key("a"))
+        self._forget_seen("a")
+        self._catch_up()
+        for name, by, key, _ in INCREMENTS:
+            result_key = keys.result_key(name, key or "")
+            if result_key in self.etcd.values:
+                repeat = PendingIncrement(name, by, result_key)
+                self.pick([each for each in self.replicas if each.is_alive]).inbox.add(repeat)
+                self.finish()
+                if isinstance(repeat.outcome, int):
+                    raise ViolationError("a key of a deleted counter gets its old value")
+
+    def _catch_up(self) -> None:
+        """Let all replicas see all changes, and finish the work that these cause."""
+        self.finish()
+        for replica in [each for each in self.replicas if each.is_alive]:
+            while replica.joiner.epoch_state.watched_revision < self.etcd.revision:
+                watched = replica.joiner.epoch_state.watched_revision
+                self.do_event("follow", replica)
+                self.finish()
+                if replica.joiner.epoch_state.watched_revision == watched:
+                    break  # the remaining revisions have no keys that replicas watch
+
     def _has_work(self, replica: Replica) -> bool:
         receipt = replica.counting_loop.receipt
-        return len(replica.inbox) > 0 or receipt is None or receipt.key.encode() not in self.etcd.pairs
+        if replica.is_leaving or len(replica.inbox) > 0 or replica.joiner.epoch_state.lowered_totals:
+            return True
+        return receipt is None or receipt.key.encode() not in self.etcd.pairs
 
 
 def run_schedule(seed: str, event_counts: Counter) -> None:
@@ -673,6 +730,8 @@ def run_schedule(seed: str, event_counts: Counter) -> None:
             for event in rng.choices(list(rates), list(rates.values()), k=rng.choice([150, 300])):
                 world.do_event(event)
             world.finish()
+            if rng.random() < 0.2:
+                world.pick([world.lower_total_and_restart_replicas, world.delete_counter_and_repeat_keys])()
         finally:
             for process in [process for replica in world.replicas for process in replica.processes.values()]:
                 process.stop()

@@ -34,7 +34,7 @@ def reader_of(replica, unused_ports):
 def test_status_has_replicas_members_controller_and_backup(replica, store, reader_of, unused_ports):
     replica.increment().result()
     replica.increment("orders", by=7).result()  # not part of `count`
-    store.put(total_key("sold"), b"1000\n")
+    store.put(total_key("sold"), b"1,000")
     wait_until(lambda: replica.epoch_state.receipts and replica.epoch_state.invalid_totals)
     serve_metrics(unused_ports[1], CollectorRegistry(), None, {"/status": FakeStatus()})
     answer = json.loads(reader_of(f"http://127.0.0.1:{unused_ports[1]}").read().result())

@@ -7,7 +7,7 @@ def names(client, **query):
 
 
 def test_invalid_total_is_listed_as_null(client, replica, store):
-    store.put(keys.total_key("a"), b"1000\n")
+    store.put(keys.total_key("a"), b"1,000")
     replica.increment("b").result()
     assert client.simulate_get("/counters").json["counters"] == [
         {"name": "a", "value": None},

@@ -42,7 +42,7 @@ def test_refusal_by_etcd_is_explained_only_in_log(client, replica, monkeypatch, 
 
 
 def test_invalid_total_returns_503_with_repair_command(client, store):
-    store.put(keys.total_key("orders"), b"1000\n")
+    store.put(keys.total_key("orders"), b"1,000")
     result = client.simulate_get("/fetch/orders")
     assert (result.status_code, result.headers["retry-after"]) == (503, "1")
     assert "etcdctl put n/orders N`" in result.json["message"]

@@ -3,6 +3,16 @@ import pytest
 from counter.protocol.inbox import IncrementFailure, PendingIncrement
 from etcd import keys
 
+IN_ADVANCE = {
+    "Purpose": "prefetch",
+    "Sec-Purpose": "prefetch;prerender",
+    "X-Sec-Purpose": "prefetch",
+    "X-Purpose": "Preview",
+    "X-Moz": "prefetch",
+    "Next-Router-Prefetch": "1",
+    "HX-Preloaded": "true",
+}
+
 
 def expected_body(value, **fields):
     return {"content": f"count value = {value}", "message": "Status OK", "value": value, **fields}
@@ -35,7 +45,10 @@ def test_increment_counts_only_up_to_its_limit(client, replica):
     assert values(client, "/increment?limit=5&by=4", "/increment?limit=5") == [4, 5]
     refused = client.simulate_post("/increment?limit=5")
     message = "not counted: the total is 5, and 1 more would exceed the limit 5."
-    assert (refused.status_code, refused.json) == (412, {"message": message, "total": 5, "limit": 5})
+    assert (refused.status_code, refused.json) == (
+        412,
+        {"message": message, "outcome": "not_counted", "total": 5, "limit": 5},
+    )
     assert "retry-after" not in refused.headers
     problem = client.simulate_post("/increment?by=3&limit=6", headers={"Accept": "application/problem+json"})
     assert problem.json.items() >= {"status": 412, "total": 5, "limit": 6}.items()
@@ -77,8 +90,8 @@ def test_key_with_another_by_returns_422(client):
         ("/increment?By=5", {}, 400, "'By=5', but must have `by` once, in small letters"),
         ("/increment?a=b&by=5&by=6", {}, 400, "'by=5&by=6', but must have `by` once"),
         ("/increment", {"Idempotency-Key": "a b"}, 400, "'a b', but must be 1 to 255 visible characters"),
-        ("/increment", {"Purpose": "prefetch"}, 403, "not in advance"),
-        ("/increment", {"Sec-Purpose": "prefetch"}, 403, "not in advance"),
+        ("/increment", {"X-Idempotency-Key": "undefined"}, 400, "'undefined', but must differ from increment to"),
+        *[("/increment", {name: value}, 403, "not in advance") for name, value in IN_ADVANCE.items()],
     ],
 )
 def test_invalid_request_error_says_what_is_valid(client, replica, path, headers, status, expected):
@@ -92,6 +105,44 @@ def test_key_with_unknown_value_returns_409(client, store):
     result = client.simulate_get("/increment", headers={"Idempotency-Key": "a"})
     assert result.status_code == 409
     assert "was counted" in result.json["message"]
+    assert result.json["outcome"] == "unknown"
+
+
+def test_key_above_the_total_returns_409(client, store):
+    store.put(keys.result_key("", "a"), b"41999")
+    result = client.simulate_get("/increment", headers={"Idempotency-Key": "a"})
+    assert (result.status_code, result.json["outcome"]) == (409, "not_counted")
+    assert "the counter was deleted" in result.json["message"]
+
+
+def test_key_may_have_an_x_before_it(client):
+    assert values(client, "/increment", "/increment", X_Idempotency_Key="a") == [1, 1]
+    assert values(client, "/increment", Idempotency_Key="a") == [1]
+    assert values(client, "/increment", Idempotency_Key="b", X_Idempotency_Key="a") == [2]
+
+
+@pytest.mark.parametrize(
+    ("accept", "is_text"),
+    [
+        ("text/plain, application/problem+json", True),
+        ("Text/Plain; charset=utf-8", True),
+        ("text/plain, */*; q=0.01", True),
+        ("text/plain, */*", True),
+        ("application/json;q=0, text/plain", True),
+        ("application/json; q=0.5, text/plain; q=0.9", True),
+        ("application/json, text/plain, */*", False),
+        ("text/plain;q=0", False),
+        ("text/plain;q=0.1, */*", False),
+        ("text/html, */*;q=0.8", False),
+    ],
+)
+def test_value_has_the_preferred_type(client, accept, is_text):
+    assert (client.simulate_post("/increment", headers={"Accept": accept}).text == "1\n") == is_text
+
+
+def test_refused_problem_type_is_not_used(client):
+    result = client.simulate_post("/increment?by=0", headers={"Accept": "application/problem+json;q=0, */*"})
+    assert result.headers["content-type"] == "application/json"
 
 
 @pytest.mark.parametrize(
@@ -112,6 +163,7 @@ def test_increment_without_value_returns_its_outcome(
     result = client.simulate_get("/increment")
     assert (result.status_code, result.headers["retry-after"]) == (status, "1")
     assert words in result.json["message"]
+    assert result.json["outcome"] == ("unknown" if outcome is IncrementFailure.UNKNOWN else "not_counted")
     counted = dependencies.metrics.registry.get_sample_value
     assert counted("counter_increments_total", {"outcome": outcome.name.lower()}) == 1
 

@@ -13,6 +13,7 @@ import pytest
 BROWSER = """
 const keys = [];
 const anything = new Proxy(() => anything, { get: () => anything });
+const field = { addEventListener() {}, reportValidity: () => true };
 const increments = [() => { throw TypeError("lost"); }, () => ({ status: 503 })];
 globalThis.crypto ??= require("node:crypto").webcrypto; // Node.js 18 has it there
 Object.assign(globalThis, {
@@ -20,7 +21,7 @@ Object.assign(globalThis, {
   setTimeout: setImmediate,
   location: { origin: "http://counter", pathname: "/", hash: "" },
   document: {
-    getElementById: () => anything,
+    getElementById: (id) => (id === "name" ? field : anything),
     querySelector: () => ({ addEventListener: (_, listener) => (press = listener) }),
   },
   async fetch(address, { headers }) {
