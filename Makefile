@@ -7,7 +7,19 @@ unexport $(filter-out $(TO_INDEX) PYTHONUNBUFFERED,$(filter ETCD% PIP_% PYTHON% 
 
 # Make puts what is typed as NAME=value into the environment of the recipes' shells. There "$NAME" is one word, whatever
 # it holds. But make would first expand a `$` in it, if it were not for this line.
-$(foreach name,$(.VARIABLES),$(if $(filter command,$(origin $(name))),$(eval override $(name) := $$(value $(name)))$(eval export $(name))))
+TYPED := $(foreach name,$(.VARIABLES),$(if $(filter command,$(origin $(name))),$(name)))
+$(foreach name,$(TYPED),$(eval override $(name) := $$(value $(name)))$(eval export $(name)))
+
+# Make ignores a misspelled variable, and notices an unknown target only after it has run those before it. A command
+# would then act on the default stack.
+quoted = '$(subst ','\'',$(1))'
+WORDS := $(foreach word,$(MAKECMDGOALS) $(addsuffix =,$(TYPED)),$(call quoted,$(word)))
+MISTAKES := $(if $(word 2,$(WORDS)),$(shell python3 -I tools/make_arguments.py Makefile $(MAKELEVEL) $(WORDS)))
+# So it would with `STACK=$NAME`, if NAME is not set.
+ifneq ($(filter down destroy restore replace-member move-member tour,$(MAKECMDGOALS)),)
+MISTAKES += $(foreach name,STACK CONTEXT CLUSTER,$(if $(filter undefined,$(origin $(name)))$(strip $(value $(name))),,$(name) is empty: give it a value, or leave it out for the default.))
+endif
+$(if $(strip $(MISTAKES)),$(error $(strip $(MISTAKES)) Nothing was done))
 
 WHERE := $${STACK:+--stack="$$STACK"} $${CONTEXT:+--context="$$CONTEXT"} $${CLUSTER:+--cluster="$$CLUSTER"}
 ENGINES := $${ENGINE:+--engine="$$ENGINE"}
@@ -75,8 +87,11 @@ lint: .venv/installed .venv/wheels ## check format, style, types, spelling, impo
 	@$(PYTHON) -m ruff format --check . && $(PYTHON) -m ruff check . && $(PYTHON) -m mypy && $(PYTHON) -m codespell_lib
 	@PYTHONPATH=infra:app:. .venv/bin/lint-imports --no-logo
 
+# With this, the tests fail if the code reads or writes text in the encoding of the machine's locale.
+ENCODINGS := PYTHONWARNDEFAULTENCODING=1
+
 unit: .venv/installed ## run the tests that need neither etcd nor a cluster (ALL=1 adds the long ones)
-	@$(PYTHON) -m pytest $(LONG) --numprocesses=auto --dist=worksteal tests/app tests/bench tests/chaos tests/docs tests/infra tests/local tests/monitoring tests/ops tests/tools
+	@$(ENCODINGS) $(PYTHON) -m pytest $(LONG) --numprocesses=auto --dist=worksteal tests/app tests/bench tests/chaos tests/docs tests/infra tests/local tests/monitoring tests/ops tests/tools
 
 members: .venv/installed ## run the tests on real members of etcd (ALL=1 adds the long ones)
 	@$(PYTHON) -m pytest $(LONG) --durations=15 --numprocesses=2 --dist=worksteal tests/members
@@ -146,18 +161,24 @@ requirements: .venv/installed ## pin the packages that pyproject.toml names, wit
 # What a failed command has made may be half done: `python3 -m venv`, where Debian's package python3-venv is missing.
 .DELETE_ON_ERROR:
 
+# After an upgrade of Python, or a move of the checkout, it is made again.
+$(if $(shell $(PYTHON) -I tools/venv_check.py 2>/dev/null | grep -x outdated),$(eval .PHONY: .venv/bin/python))
+
 .venv/bin/python:
 	@python3 -c 'import sys; sys.version_info >= (3, 11) or sys.exit("Python 3.11 or later is needed; python3 is " + sys.version)'
 	@# As `python3 -m venv --clear .venv`, but Ctrl-C ends it without a traceback.
 	@python3 -c 'from signal import *; import venv; signal(SIGINT, SIG_DFL); venv.main(["--clear", ".venv"])'
 
+# It prints to stderr, because people redirect the output of other targets. `--no-user` overrides their pip.conf.
+INSTALL = echo 'installing Python packages into .venv' >&2; $(PYTHON) -m pip install >&2 --quiet --disable-pip-version-check --no-user
+
 .venv/app: app/requirements.txt .venv/bin/python
-	$(PYTHON) -m pip install --quiet --disable-pip-version-check --requirement app/requirements.txt
+	@$(INSTALL) --requirement app/requirements.txt
 	@touch $@
 
 .venv/installed: requirements.txt .venv/bin/python
-	$(PYTHON) -m pip install --quiet --disable-pip-version-check $$(grep -o '^uv==[^ ]*' requirements.txt)
-	$(UV) pip install --quiet --requirement requirements.txt
+	@$(INSTALL) $$(grep -o '^uv==[^ ]*' requirements.txt)
+	@$(UV) pip install --quiet --requirement requirements.txt >&2
 	@touch $@
 
 # Whether all packages have wheels for all systems that pyproject.toml names.

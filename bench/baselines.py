@@ -37,8 +37,8 @@ def deploy(system: System) -> None:
     image = _build(system)
     baselines_system = replace(system, namespace="bench")
     baselines_system.kubectl("create", "namespace", baselines_system.namespace)
-    template = string.Template((PROGRAMS / "deployment.yaml").read_text())
-    with tempfile.NamedTemporaryFile("w", suffix=".yaml") as manifests:
+    template = string.Template((PROGRAMS / "deployment.yaml").read_text(encoding="utf-8"))
+    with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".yaml") as manifests:
         for name, (replicas, port, node_port) in WORKLOADS.items():
             manifests.write(
                 template.substitute(name=name, image=image, replicas=replicas, port=port, node_port=node_port)
@@ -80,6 +80,6 @@ def _build(system: System) -> str:
             cwd=binaries.MODULE,
         )
         recipe = context / "Dockerfile"
-        recipe.write_text("".join(bases) + recipe.read_text())
+        recipe.write_text("".join(bases) + recipe.read_text(encoding="utf-8"), encoding="utf-8")
         name = f"{system.layout.registry}/bench:latest"
         return images.build(name, {"context": context, "dockerfile": recipe}).push(None)

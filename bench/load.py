@@ -37,7 +37,7 @@ def run_load(url: str, connections: int, seconds: int, *, counters: int = 1000, 
     # One thread sends more than the servers can answer, and leaves them the other processors.
     options = ["--threads=1", f"--connections={connections}", f"--duration={seconds}s", f"--timeout={REQUEST_TIMEOUT}s"]
     command = ["wrk", *options, f"--script={SCRIPT}", url, "--", str(counters), *([keys] if keys else [])]
-    completed = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
+    completed = subprocess.run(command, stdout=subprocess.PIPE, encoding="utf-8", check=False)
     try:
         return Load(*map(float, completed.stdout.splitlines()[-1].split()))
     except (IndexError, ValueError, TypeError) as error:
@@ -49,6 +49,6 @@ def cpu_seconds(layout: Layout) -> dict[int, float]:
     seconds_by_process = {}
     for process in cgroups.process_ids(f"{layout.cgroup}/pods"):
         with suppress(OSError):  # it has ended
-            user, system = Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()[11:13]
+            user, system = Path(f"/proc/{process}/stat").read_text(encoding="utf-8").rpartition(")")[2].split()[11:13]
             seconds_by_process[process] = (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
     return seconds_by_process

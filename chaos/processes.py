@@ -34,8 +34,8 @@ def of_pod(system: System, pod: Pod) -> list[int]:
     for pid in cgroups.process_ids(system.layout.cgroup):
         folder = Path("/proc", str(pid))
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
-            is_of_pod = pod["metadata"]["uid"] in (folder / "cgroup").read_text()
-            if is_of_pod and "pause" not in (folder / "cmdline").read_text():
+            is_of_pod = pod["metadata"]["uid"] in (folder / "cgroup").read_text(encoding="utf-8")
+            if is_of_pod and "pause" not in (folder / "cmdline").read_text(encoding="utf-8"):
                 processes.append(pid)
     if not processes:
         raise CommandError(f"pod {pod['metadata']['name']} has no processes")

@@ -105,7 +105,7 @@ def find_layout(name: str) -> Layout | None:
     if not NAME_PATTERN.fullmatch(name):
         return None
     try:
-        values = json.loads((STATE_ROOT / name / "cluster.json").read_text())
+        values = json.loads((STATE_ROOT / name / "cluster.json").read_text(encoding="utf-8"))
         return Layout(name, values["index"], values["size"])
     except (FileNotFoundError, NotADirectoryError):
         return None

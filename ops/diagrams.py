@@ -48,7 +48,9 @@ def main() -> None:
     for name, graph in graphs(list_resources(stack_config.load("dev", {}))).items():
         # `tred` removes each arrow whose two ends are also connected by a longer path.
         command = "tred | dot -Tsvg" if name == "resources" else "dot -Tsvg"
-        svg = subprocess.run(command, shell=True, input=graph, stdout=subprocess.PIPE, text=True, check=True).stdout
+        svg = subprocess.run(
+            command, shell=True, input=graph, stdout=subprocess.PIPE, encoding="utf-8", check=True
+        ).stdout
         files.write(PROJECT_FOLDER / "docs" / f"{name}.svg", svg)
 
 

@@ -47,7 +47,7 @@ def up(context: str, kubeconfig: str) -> None:
 
 
 def _create(name: str) -> None:
-    for port in re.findall(r"hostPort: (\d+)", CONFIG.read_text()):
+    for port in re.findall(r"hostPort: (\d+)", CONFIG.read_text(encoding="utf-8")):
         if is_taken(int(port)):
             raise CommandError(
                 f"port {port} is taken, and the kind cluster needs it: end what has it, like `make run` or a local "

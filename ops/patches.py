@@ -13,7 +13,7 @@ from ops.stack_config import PROJECT_FOLDER
 from tools import etcd_programs
 from tools.commands import run
 from tools.errors import exit_code
-from tools.go_module import find_go
+from tools.go_module import find_go, go_environment
 
 # The modules to upgrade, each with the prefix of all modules that are released together with it.
 ETCD = {"go.etcd.io/etcd/client/v3": "go.etcd.io/etcd/"}
@@ -39,7 +39,10 @@ def images(upgrade: bool) -> None:
     """
     version = _version(etcd_programs.MODULE, *ETCD)
     if upgrade:
-        DOCKERFILE.write_text(re.sub(r"(?m)^(ARG ETCD_IMAGE=.*:).*$", rf"\g<1>{version}", DOCKERFILE.read_text()))
+        DOCKERFILE.write_text(
+            re.sub(r"(?m)^(ARG ETCD_IMAGE=.*:).*$", rf"\g<1>{version}", DOCKERFILE.read_text(encoding="utf-8")),
+            encoding="utf-8",
+        )
     else:
         image = dockerfile_image("ETCD_IMAGE")
         print(image if image.endswith(f":{version}") else f"{image} [{version}]")
@@ -54,7 +57,7 @@ def go(upgrade: bool) -> None:
         file = folder / "go.mod"
         for module, family in families.items():
             versions = _version(folder, module), _version(folder, f"{module}@patch")
-            file.write_text(upgraded_go_mod(file.read_text(), family, *versions))
+            file.write_text(upgraded_go_mod(file.read_text(encoding="utf-8"), family, *versions), encoding="utf-8")
         _go(folder, "mod", "tidy")
 
 
@@ -69,7 +72,8 @@ def _version(folder: Path, module: str) -> str:
 
 
 def _go(folder: Path, *arguments: str) -> str:
-    return run([find_go(), *arguments], cwd=folder)
+    program = find_go()
+    return run([program, *arguments], env=go_environment(program), cwd=folder)
 
 
 if __name__ == "__main__":

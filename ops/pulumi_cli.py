@@ -244,7 +244,7 @@ def _has_ended(pid: int) -> bool:
     """Return whether a process has ended, even if its parent has not noticed yet."""
     try:
         os.kill(pid, 0)
-        state = Path("/proc", str(pid), "stat").read_text().rpartition(")")[2].split()[0]
+        state = Path("/proc", str(pid), "stat").read_text(encoding="utf-8").rpartition(")")[2].split()[0]
     except ProcessLookupError:
         return True
     except OSError:  # the process is another user's, or the system has no /proc

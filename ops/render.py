@@ -5,21 +5,39 @@ by variables like ${COUNTER_DIGEST}, which comments explain.
 """
 
 import argparse
+import re
 import sys
 from pathlib import Path
 
 import yaml
 
+from ha_counter.settings import volume_size_problems
 from ops import stack_config
 from ops.engine.listing import Listing, list_resources
+from ops.engine.program import Json
 from tools import files
 from tools.arguments import Parser
 from tools.errors import CommandError
 
+# Texts that PyYAML would not quote, but that kubectl reads as a number or a boolean: 1234e56, 089, 0o17, y and n.
+_AMBIGUOUS = re.compile(r"[-+]?([0-9_.]+(e[-+]?[0-9]+)?|0[obx][0-9a-f_]+)|[yn]", re.IGNORECASE)
+
+
+class _Dumper(yaml.SafeDumper):
+    """Writes YAML that kubectl reads as it is meant."""
+
+
+_Dumper.add_representer(
+    str,
+    lambda dumper, text: dumper.represent_scalar(
+        "tag:yaml.org,2002:str", text, "'" if _AMBIGUOUS.fullmatch(text) else None
+    ),
+)
+
 
 def as_stream(listing: Listing) -> str:
     """Return all manifests in one text, in an order in which they can be applied."""
-    manifests = [yaml.safe_dump(item, width=120) for item in listing.objects]
+    manifests = [_as_yaml(item) for item in listing.objects]
     return _variable_comments(listing, "".join(manifests)) + "---\n".join(manifests)
 
 
@@ -27,10 +45,14 @@ def as_files(listing: Listing) -> dict[str, str]:
     """Return a text for each manifest, by file name. They can be applied in the alphabetical order of these names."""
     texts = {}
     for number, item in enumerate(listing.objects, start=1):
-        text = yaml.safe_dump(item, width=120)
+        text = _as_yaml(item)
         name = f"{number:02}-{item['kind']}-{item['metadata']['name']}.yaml".lower()
         texts[name] = _variable_comments(listing, text) + text
     return texts
+
+
+def _as_yaml(item: Json) -> str:
+    return yaml.dump(item, Dumper=_Dumper, width=120)
 
 
 def _variable_comments(listing: Listing, text: str) -> str:
@@ -53,7 +75,11 @@ def main() -> int:
 def _run(arguments: argparse.Namespace) -> None:
     if arguments.dir is not None and arguments.dir.exists() and any(arguments.dir.iterdir()):
         raise CommandError(f"{arguments.dir}: is not empty; what is in it would be taken for manifests of this stack")
-    listing = list_resources(stack_config.load(arguments.stack, dict(arguments.config)))
+    config = stack_config.load(arguments.stack, dict(arguments.config))
+    listing = list_resources(config)
+    # The program checks these only when it creates a stack.
+    if problems := [*volume_size_problems({key: config[key] for key in ("etcdStorage", "snapshotStorage")})]:
+        raise CommandError("\n  ".join(["These settings can't be used:", *problems]))
     if arguments.dir is not None:
         for name, text in as_files(listing).items():
             files.write(arguments.dir / name, text)

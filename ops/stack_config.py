@@ -1,10 +1,12 @@
 """A stack's configuration as the Pulumi CLI reads it: the project's defaults, then the stack file, then overrides."""
 
 import argparse
+import codecs
 import re
 from collections.abc import Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
+from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +24,9 @@ ENCRYPTED = "[encrypted]"
 
 # This key stands for all that Pulumi's environments set, if the stack file names any.
 ENVIRONMENT = "pulumi:environment"
+
+# All that Pulumi reads in a stack's file: `ProjectStack` in its sdk/go/common/workspace/project.go.
+_TOP_LEVEL_KEYS = ("config", "environment", "secretsprovider", "encryptedkey", "encryptionsalt")
 
 
 @dataclass(frozen=True)
@@ -90,13 +95,19 @@ def load(stack: str, overrides: Mapping[str, str]) -> StackConfig:
 def read_stack_file(stack: str) -> dict[str, Any]:
     """Return the content of Pulumi.STACK.yaml. Numbers are strings as they were typed, and all keys have a namespace.
 
-    Raises CommandError if there is no such file.
+    Raises CommandError if there is no such file, or if a setting in it would be ignored.
     """
     file = PROJECT_FOLDER / f"Pulumi.{stack}.yaml"
     content = _read_yaml(file)
     values = content.get("config") or {}
     if not isinstance(values, dict):
         raise CommandError(f"{file}: `config` must hold keys and values")
+    for key in sorted(content.keys() - _TOP_LEVEL_KEYS):
+        if not re.search(rf"(?m)^{re.escape(key)}:\s+&", _read_text(file)):  # `config` may refer to an anchor
+            raise CommandError(f"{file}: `{key}` is at the top level, where it is ignored. Indent it below `config:`")
+    for project, colon, name in (key.partition(":") for key in values):
+        if colon and get_close_matches(project.lower(), [PROJECT], cutoff=0.8):
+            raise CommandError(f"{file}: `{project}:{name}` would be ignored. Did you mean `{PROJECT}:{name}`?")
     return {**content, "config": {key if ":" in key else f"{PROJECT}:{key}": value for key, value in values.items()}}
 
 
@@ -110,7 +121,7 @@ def set_value(stack: str, key: str, value: str) -> None:
     text, replaced_count = re.subn(
         rf"^( +)[\"']?({PROJECT}:)?{key}[\"']?:.*",
         rf"\1{line}",
-        file.read_text(encoding="utf-8-sig"),
+        _read_text(file),
         flags=re.MULTILINE,
     )
     if not replaced_count:
@@ -173,12 +184,18 @@ class _Loader(yaml.SafeLoader):
         return mapping
 
 
+def _read_text(file: Path) -> str:
+    """Return a file's text. Windows PowerShell writes UTF-16."""
+    is_utf_16 = file.read_bytes().startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    return file.read_text(encoding="utf-16" if is_utf_16 else "utf-8-sig")
+
+
 def _read_yaml(file: Path) -> dict[str, Any]:
     try:
-        content: dict[str, Any] = yaml.load(file.read_bytes(), _Loader) or {}
+        content: dict[str, Any] = yaml.load(_read_text(file), _Loader) or {}
     except FileNotFoundError as error:
         raise CommandError(f"{file}: no such file; a stack's values live in Pulumi.STACK.yaml") from error
-    except yaml.YAMLError as error:
+    except (yaml.YAMLError, UnicodeError) as error:
         raise CommandError(f"{file}: not YAML in UTF-8: {error}") from error
     if not isinstance(content, dict):
         raise CommandError(f"{file}: must hold keys and values")

@@ -13,7 +13,7 @@ def run(command: Sequence[str | Path], *, env: Mapping[str, str] | None = None, 
     """Return what the command printed. Raises CommandError with the command, its exit code and its last lines."""
     arguments = [str(word) for word in command]
     completed = subprocess.run(
-        arguments, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", env=env, cwd=cwd
+        arguments, stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8", errors="replace", env=env, cwd=cwd
     )
     if completed.returncode != 0:
         tail = "\n".join((completed.stdout + completed.stderr).strip().splitlines()[-10:])

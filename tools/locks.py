@@ -15,7 +15,7 @@ def held(file: Path) -> Iterator[None]:
     Programs that the block starts don't inherit the lock, because they may outlive the command.
     """
     file.parent.mkdir(parents=True, exist_ok=True)
-    with file.open("a+") as lock:
+    with file.open("a+", encoding="utf-8") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:

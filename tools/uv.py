@@ -30,6 +30,6 @@ def environment(pip_config: str) -> dict[str, str]:
 
 if __name__ == "__main__":
     command = [sys.executable, "-m", "pip", "config", "list"]
-    pip_config_output = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
+    pip_config_output = subprocess.run(command, stdout=subprocess.PIPE, encoding="utf-8", check=True).stdout
     uv = str(Path(sys.executable).with_name("uv"))
     os.execve(uv, [uv, *sys.argv[1:]], {**environment(pip_config_output), **os.environ, "VIRTUAL_ENV": sys.prefix})

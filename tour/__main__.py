@@ -129,7 +129,7 @@ class Tour:
         no_proxy = {"NO_PROXY": "*", "no_proxy": "*"}
         shell = ["bash", "-c", f"set -o pipefail; {command} 2>&1"]
         completed = subprocess.run(
-            shell, env={**os.environ, **no_proxy}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True
+            shell, env={**os.environ, **no_proxy}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, encoding="utf-8"
         )
         if completed.returncode != 0:
             raise CommandError(f"{command}: failed with exit code {completed.returncode}: {completed.stdout.strip()}")

@@ -78,7 +78,7 @@ class Snapshots:
         """
         # If the list of clusters is damaged, all snapshots count as this deployment's.
         with suppress(FileNotFoundError, ValueError, KeyError, TypeError):
-            clusters = json.loads((self.folder / _CLUSTERS_FILE).read_text())["epochs"]
+            clusters = json.loads((self.folder / _CLUSTERS_FILE).read_text(encoding="utf-8"))["epochs"]
             self._clusters = {int(one["cluster"], 16): int(one["epoch"]) for one in clusters}
         usable, unusable = {}, {}
         for path in self.folder.iterdir():  # on a failing volume, `glob` would find nothing

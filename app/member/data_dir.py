@@ -111,5 +111,5 @@ def epoch_of(data_dir: Path) -> int | None:
     if not any(path.suffix == ".wal" for path in wal_files):
         return None
     with suppress(FileNotFoundError, ValueError, KeyError):
-        return int(json.loads((data_dir / _MARKER).read_text())["epoch"])
+        return int(json.loads((data_dir / _MARKER).read_text(encoding="utf-8"))["epoch"])
     return 0  # without a valid marker, the data count as older than all others

@@ -146,7 +146,7 @@ def run_standalone(data_dir: Path, first_member: FirstMember, identity: Identity
     """
     port = _unused_port()
     arguments = command.standalone(data_dir, first_member, port, identity)
-    with subprocess.Popen(arguments, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as process:
+    with subprocess.Popen(arguments, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, encoding="utf-8") as process:
         try:
             etcd = StandaloneEtcd(port, identity)
             _wait_until_started(process, etcd)
@@ -166,7 +166,12 @@ def run(arguments: Iterable[str], error_type: type[DataOperationError] = DataOpe
     # etcdctl refuses a flag if its environment variable is set, too. People who use etcdctl may have set some.
     environment = {variable: value for variable, value in os.environ.items() if not variable.startswith("ETCDCTL_")}
     result = subprocess.run(
-        [program, *options], capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL, env=environment
+        [program, *options],
+        capture_output=True,
+        encoding="utf-8",
+        check=False,
+        stdin=subprocess.DEVNULL,
+        env=environment,
     )
     if result.returncode != 0:
         raise (error_type if result.returncode > 0 else DataOperationError)(

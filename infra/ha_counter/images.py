@@ -124,7 +124,7 @@ def load_into_nodes(images: Sequence[str], context: str, kubeconfig: str) -> Non
     if shutil.which(command[0]) is None:
         raise RuntimeError(f"imageDelivery is 'load', which needs `{command[0]}`, and that is not on PATH")
     result = subprocess.run(
-        command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False, timeout=600.0
+        command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, encoding="utf-8", check=False, timeout=600.0
     )
     if result.returncode != 0:
         output = _LOG_LINE.sub("", result.stdout).strip()

@@ -20,7 +20,7 @@ class Monitoring(pulumi.ComponentResource):
                 # The alert rules distinguish pods by these labels.
                 "podTargetLabels": ["app.kubernetes.io/name", *PART_OF],
             },
-            "PrometheusRule": yaml.safe_load((SOURCE / "monitoring" / "rules.yaml").read_text()),
+            "PrometheusRule": yaml.safe_load((SOURCE / "monitoring" / "rules.yaml").read_text(encoding="utf-8")),
         }
         for kind, spec in specs.items():
             CustomResource(

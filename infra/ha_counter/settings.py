@@ -114,7 +114,7 @@ def needed_images(snapshot_volume: str) -> list[str]:
 
 
 def _parse(given: Mapping[str, object], required: Sequence[str]) -> HaCounterArgs:
-    schema = yaml.safe_load((SOURCE / "Pulumi.yaml").read_text())["config"]
+    schema = yaml.safe_load((SOURCE / "Pulumi.yaml").read_text(encoding="utf-8"))["config"]
     texts = {key: entry["default"] for key, entry in schema.items()}
     texts |= {key: as_text(value) for key, value in given.items()}
     invalid = dict(_invalid(texts))

@@ -28,7 +28,7 @@ def folder() -> Path:
 
 def toolchain() -> GoModule:
     """Return the Go module that builds all programs. This takes seven minutes on two cores."""
-    [version] = re.findall(r"(?m)^\s*k8s\.io/kubernetes (v\S+)", (MODULE / "go.mod").read_text())
+    [version] = re.findall(r"(?m)^\s*k8s\.io/kubernetes (v\S+)", (MODULE / "go.mod").read_text(encoding="utf-8"))
     major, minor, _ = version.removeprefix("v").split(".")
     stamp = "k8s.io/component-base/version"
     return GoModule(

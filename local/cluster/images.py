@@ -42,7 +42,7 @@ class BaseImage:
 
 def dockerfile_image(argument: str) -> str:
     """Return the default of one of the Dockerfile's image arguments, such as ETCD_IMAGE."""
-    [default] = re.findall(rf"(?m)^ARG {argument}=(\S+)$", DOCKERFILE.read_text())
+    [default] = re.findall(rf"(?m)^ARG {argument}=(\S+)$", DOCKERFILE.read_text(encoding="utf-8"))
     return str(default)
 
 
@@ -137,7 +137,7 @@ def _build_and_push(layout: Layout, image: BaseImage) -> None:
             shutil.copy(file, context)
         dockerfile = Path(context, "Dockerfile")
         dockerfile.write_text(
-            "\n".join(["FROM scratch", *image.instructions, f'LABEL {MADE_FROM}="{image.made_from}"'])
+            "\n".join(["FROM scratch", *image.instructions, f'LABEL {MADE_FROM}="{image.made_from}"']), encoding="utf-8"
         )
         built = build(in_registry(layout.registry, image.name), {"context": context, "dockerfile": dockerfile})
     built.push(None)

@@ -17,7 +17,7 @@ KILL_TIMEOUT = 20.0
 
 def hierarchies() -> list[Path]:
     """Return the folders where control groups are mounted: one for each v1 controller, the root of v2, or both."""
-    mounts = [line.split()[1:3] for line in Path("/proc/mounts").read_text().splitlines()]
+    mounts = [line.split()[1:3] for line in Path("/proc/mounts").read_text(encoding="utf-8").splitlines()]
     return [Path(mount_point) for mount_point, kind in mounts if kind in ("cgroup", "cgroup2")]
 
 
@@ -35,9 +35,9 @@ def _enable_controllers(folder: Path) -> None:
     """Enable all controllers for the groups below. v2 does not do so by itself, and the kubelet needs them."""
     available = folder / "cgroup.controllers"
     if available.exists():
-        for name in available.read_text().split():
+        for name in available.read_text(encoding="utf-8").split():
             with contextlib.suppress(OSError):  # some can't be enabled; the kubelet says so if it needs them
-                (folder / "cgroup.subtree_control").write_text(f"+{name}")
+                (folder / "cgroup.subtree_control").write_text(f"+{name}", encoding="utf-8")
 
 
 def _inherit_cpuset(folder: Path) -> None:
@@ -46,8 +46,12 @@ def _inherit_cpuset(folder: Path) -> None:
     """
     for name in ("cpuset.cpus", "cpuset.mems"):
         file = folder / name
-        if file.exists() and not (folder / "cgroup.controllers").exists() and not file.read_text().strip():
-            file.write_text((folder.parent / name).read_text())
+        if (
+            file.exists()
+            and not (folder / "cgroup.controllers").exists()
+            and not file.read_text(encoding="utf-8").strip()
+        ):
+            file.write_text((folder.parent / name).read_text(encoding="utf-8"), encoding="utf-8")
 
 
 def process_ids(group: str) -> set[int]:
@@ -55,7 +59,7 @@ def process_ids(group: str) -> set[int]:
     pids: set[int] = set()
     for folder in _folders(group):
         with contextlib.suppress(OSError):  # the group went away while it was read
-            pids.update(map(int, (folder / "cgroup.procs").read_text().split()))
+            pids.update(map(int, (folder / "cgroup.procs").read_text(encoding="utf-8").split()))
     return pids - {0}  # 0 stands for a process that this PID namespace can't see
 
 
@@ -64,7 +68,7 @@ def memory(group: str) -> int:
     total = 0
     for pid in process_ids(group):
         with contextlib.suppress(OSError):  # it has ended
-            lines = Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()
+            lines = Path(f"/proc/{pid}/smaps_rollup").read_text(encoding="utf-8").splitlines()
             total += sum(int(line.split()[1]) << 10 for line in lines if line.startswith("Pss:"))
     return total
 

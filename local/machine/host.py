@@ -46,11 +46,14 @@ def prepare(layout: Layout) -> None:
     with clusters_locked():
         layout.run_folder.mkdir(parents=True, exist_ok=True)
         if not _saved_settings(layout).exists():
-            settings = {name: (KERNEL / name).read_text().strip() for name in (*MINIMUM_SETTINGS, *KUBELET_SETTINGS)}
+            settings = {
+                name: (KERNEL / name).read_text(encoding="utf-8").strip()
+                for name in (*MINIMUM_SETTINGS, *KUBELET_SETTINGS)
+            }
             files.write(_saved_settings(layout), json.dumps(settings))
         for name, minimum in MINIMUM_SETTINGS.items():
-            if int((KERNEL / name).read_text()) < minimum:
-                (KERNEL / name).write_text(str(minimum))
+            if int((KERNEL / name).read_text(encoding="utf-8")) < minimum:
+                (KERNEL / name).write_text(str(minimum), encoding="utf-8")
 
 
 def restore(layout: Layout) -> None:
@@ -61,10 +64,10 @@ def restore(layout: Layout) -> None:
     with clusters_locked():
         if any(layout.run_folder.parent.glob("*/")) or not _saved_settings(layout).exists():
             return
-        for name, value in json.loads(_saved_settings(layout).read_text()).items():
-            (KERNEL / name).write_text(value)
+        for name, value in json.loads(_saved_settings(layout).read_text(encoding="utf-8")).items():
+            (KERNEL / name).write_text(value, encoding="utf-8")
         # `ip netns add` mounts this folder on itself, and never unmounts it.
-        if "/run/netns " in Path("/proc/mounts").read_text() and not any(Path("/run/netns").iterdir()):
+        if "/run/netns " in Path("/proc/mounts").read_text(encoding="utf-8") and not any(Path("/run/netns").iterdir()):
             run(["umount", "/run/netns"])
         for folder in FOLDERS:
             with contextlib.suppress(OSError):  # it is not empty, so others use it

@@ -75,7 +75,7 @@ def save_namespaces(layout: Layout, kube: Kube) -> None:
 def saved_namespaces(layout: Layout) -> list[str]:
     """Return the namespaces that were saved last, or an empty list if none were."""
     file = layout.state_folder / "deployments.json"
-    saved: list[str] = json.loads(file.read_text()) if file.exists() else []
+    saved: list[str] = json.loads(file.read_text(encoding="utf-8")) if file.exists() else []
     return saved
 
 

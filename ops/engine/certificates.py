@@ -34,7 +34,7 @@ class CertificateStore:
     def __init__(self, file: Path) -> None:
         self._file = file
         self._lock = threading.Lock()
-        self._entries: dict[str, Json] = json.loads(file.read_text()) if file.exists() else {}
+        self._entries: dict[str, Json] = json.loads(file.read_text(encoding="utf-8")) if file.exists() else {}
         self._requested: set[str] = set()
 
     def find(self, type_: str, name: str, inputs: Json) -> Json | None:

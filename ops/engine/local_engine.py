@@ -101,5 +101,5 @@ class LocalEngine:
         """Return the outputs and the stashed values of the last successful run."""
         if not self.config.state_file.exists():
             return {"outputs": {}, "stash": {}}
-        state: dict[str, dict[str, Any]] = json.loads(self.config.state_file.read_text())
+        state: dict[str, dict[str, Any]] = json.loads(self.config.state_file.read_text(encoding="utf-8"))
         return state

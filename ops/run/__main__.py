@@ -5,7 +5,6 @@ They are the programs that pods run, with the same flags. Ctrl-C ends them, and 
 
 import asyncio
 import platform
-import random
 import signal
 import socket
 import sys
@@ -21,19 +20,12 @@ from etcd.errors import EtcdUnavailableError
 from etcd.member import MemberClient
 from member import command
 from member.addresses import member_name
+from ops.run.folder import MEMBER_COUNT, PORT_COUNT, first_port, ports_reserved, require_compatible_etcd, require_room
 from ops.run.program import Program, supervised
-from service import versions
-from tools import etcd_programs, files, go_module
+from tools import etcd_programs
 from tools.arguments import Parser
 from tools.errors import CommandError, safe_print
 from tools.ports import LOCALHOST, answers_ok, is_taken
-
-MEMBER_COUNT = 3
-
-# Each program has three consecutive ports, as in its pod. Clients reach all replicas at one shared port. The range is
-# below the ports that systems use for outgoing connections.
-PORT_COUNT = 3 * 2 * MEMBER_COUNT
-PORTS = range(20000, 30000, PORT_COUNT)
 
 # Seconds within which etcd, and then each replica, must answer.
 START_TIMEOUT = 120.0
@@ -58,41 +50,34 @@ def _run(port_text: str, folder: Path) -> None:
     port = int(port_text) if port_text.strip().isdecimal() else 0
     if not 1 <= port <= 65535:
         raise CommandError(f"PORT={port_text!r} is not a port: it must be a number from 1 to 65535")
-    first_port = _first_port(folder, port)
-    if is_taken(port):
-        raise CommandError(PORT_TAKEN.format(f"{LOCALHOST}:{port}"))
-    # This process only keeps the port open. All replicas accept its connections, so none is lost when a replica ends.
-    with socket.create_server((LOCALHOST, port)) as listener:
+    first = first_port(folder, port)
+    with ports_reserved(folder, first), _listen(port) as listener:
+        require_room(folder)
         etcd = etcd_programs.ensure_etcd()
-        _require_compatible_etcd(etcd, folder)
+        require_compatible_etcd(etcd, folder)
         try:
-            asyncio.run(_serve_until_signal(listener, folder, str(etcd), first_port))
+            asyncio.run(_serve_until_signal(listener, folder, str(etcd), first))
         except asyncio.CancelledError:
             print("\nended; the next run goes on counting")
 
 
-def _require_compatible_etcd(etcd: Path, folder: Path) -> None:
-    """Raise CommandError if a newer etcd has used the data, because this one would fail to start with them."""
-    file = folder / "etcd-version"
-    min_version = file.read_text() if file.exists() else ""
-    version = go_module.version(etcd, "--version")
-    if version < versions.parse(min_version):
-        raise CommandError(
-            f"{etcd} is too old for the data in {folder}, which need etcd {min_version} or later: install that, or "
-            "take it off PATH, and one is built"
-        )
-    files.write(file, versions.format_version(version))
+def _listen(port: int) -> socket.socket:
+    """Open the port for clients. All replicas accept its connections, so none is lost when a replica ends."""
+    if is_taken(port):
+        raise CommandError(PORT_TAKEN.format(f"{LOCALHOST}:{port}"))
+    return socket.create_server((LOCALHOST, port))
 
 
-async def _serve_until_signal(listener: socket.socket, folder: Path, etcd: str, first_port: int) -> None:
+async def _serve_until_signal(listener: socket.socket, folder: Path, etcd: str, first: int) -> None:
     """Run all programs until Ctrl-C, SIGTERM, or the end of the terminal. Further signals are ignored."""
     task = asyncio.current_task()
     assert task is not None
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+    is_nohup = signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
+    for number in (signal.SIGINT, signal.SIGTERM, *([] if is_nohup else [signal.SIGHUP])):
         asyncio.get_running_loop().add_signal_handler(number, lambda: task.cancelling() or task.cancel())
-    first_replica_port = first_port + 3 * MEMBER_COUNT
-    member_ports = range(first_port, first_replica_port, 3)
-    replica_ports = range(first_replica_port, first_port + PORT_COUNT, 3)
+    first_replica_port = first + 3 * MEMBER_COUNT
+    member_ports = range(first, first_replica_port, 3)
+    replica_ports = range(first_replica_port, first + PORT_COUNT, 3)
     members = [_member(number, member_ports, folder, etcd) for number in range(MEMBER_COUNT)]
     replicas = [_replica(number, port, member_ports, folder, listener) for number, port in enumerate(replica_ports)]
     # Replicas end first, because they still need etcd while they end.
@@ -167,32 +152,6 @@ def _replica(number: int, port: int, members: Sequence[int], folder: Path, liste
     stop_signals = [signal.SIGTERM, signal.SIGINT]
     program = [sys.executable, "-m", "counter"]
     return Program(name, program, folder / f"{name}.log", stop_signals, environment, [listener.fileno()])
-
-
-def _first_port(folder: Path, clients_port: int) -> int:
-    """Return the first of the consecutive ports that the programs use.
-
-    It is the same in each run with this folder, because members know each other by their ports. Raises CommandError if
-    one of the ports is taken, or is the one for clients.
-    """
-    file = folder / "first-port"
-    if not file.exists():
-        free = (one for one in random.sample(PORTS, k=100) if not _taken_ports(one))
-        first = next(one for one in free if clients_port not in range(one, one + PORT_COUNT))
-        files.write(file, str(first))
-    first = int(file.read_text())
-    if clients_port in range(first, first + PORT_COUNT):
-        raise CommandError(f"the members and replicas in {folder} use port {clients_port}: choose another `PORT=`")
-    if taken := _taken_ports(first):
-        raise CommandError(
-            f"port {taken[0]} of {LOCALHOST} is taken: this checkout's counter runs already, or left a process. "
-            f"`lsof -i :{taken[0]}` names the process"
-        )
-    return first
-
-
-def _taken_ports(first: int) -> list[int]:
-    return [port for port in range(first, first + PORT_COUNT) if is_taken(port)]
 
 
 def _ensure_epoch(port: int) -> bool:

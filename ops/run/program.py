@@ -45,6 +45,7 @@ class Program:
                     pass_fds=self.inherited_files,
                 )
             self.pid = process.pid
+            guard = _start_guard(process.pid)
             if last_end:
                 # In a thread, because printing blocks while the output's reader has stopped, as after Ctrl-S.
                 text = f"{last_end}, and runs again as {process.pid}; its log: {self.log_file}"
@@ -58,9 +59,16 @@ class Program:
                 if process.returncode is None:
                     process.kill()
                 raise
+            finally:
+                guard.communicate(b"ended\n")
             reason = f"was ended by {signal.Signals(-code).name}" if code < 0 else f"ended with exit code {code}"
             last_end = f"{self.name} (process {process.pid}) {reason}"
             await asyncio.sleep(_BACKOFF)
+
+
+def _start_guard(pid: int) -> subprocess.Popen[bytes]:
+    """Start a shell that kills a process if its input ends without a line, as it does if this process is killed."""
+    return subprocess.Popen(f"read line || kill -9 {pid}", shell=True, stdin=subprocess.PIPE, process_group=0)
 
 
 @asynccontextmanager

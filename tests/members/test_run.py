@@ -15,7 +15,9 @@ import requests
 
 from chaos.clients import incrementing
 from chaos.history import answered, examine
+from ops.run.folder import PORT_COUNT
 from tests.ports import unused_port
+from tools.ports import is_taken
 from tools.waiting import wait_for
 
 CHECKOUT = Path(__file__).parents[2]
@@ -49,10 +51,10 @@ class Run:
 
 
 @contextmanager
-def running(folder, programs, port):
+def started(folder, programs, port, *prefix, **environment):
     with subprocess.Popen(
-        [sys.executable, "-m", "ops.run", f"--port={port}", f"--data={folder}"],
-        env={**os.environ, "PATH": f"{programs}:{os.environ['PATH']}", "PYTHONPATH": "app:."},
+        [*prefix, sys.executable, "-m", "ops.run", f"--port={port}", f"--data={folder}"],
+        env={**os.environ, "PATH": f"{programs}:{os.environ['PATH']}", "PYTHONPATH": "app:.", **environment},
         cwd=CHECKOUT,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
@@ -64,10 +66,17 @@ def running(folder, programs, port):
             wait_for("all of it", lambda: "Ctrl-C ends it." in run.output)
             yield run
         finally:
-            for _ in range(2):  # as impatient people do
-                process.send_signal(signal.SIGINT)
-                time.sleep(0.1)
-            assert process.wait(timeout=60) == 0, run.output
+            process.kill()
+
+
+@contextmanager
+def running(*arguments, **environment):
+    with started(*arguments, **environment) as run:
+        yield run
+        for _ in range(2):  # as impatient people do
+            run.process.send_signal(signal.SIGINT)
+            time.sleep(0.1)
+        assert run.process.wait(timeout=60) == 0, run.output
 
 
 def test_run_survives_kills_and_next_run_continues(tmp_path, programs):
@@ -84,6 +93,19 @@ def test_run_survives_kills_and_next_run_continues(tmp_path, programs):
 
     with running(tmp_path, programs, unused_port()) as run:
         assert run.get("/increment")["value"] == count + 1
+
+
+def test_run_outlives_its_terminal_but_not_a_kill(tmp_path, programs):
+    """It also runs with a locale in which the page's characters can't be read."""
+    ascii_locale = {"LC_ALL": "C", "PYTHONCOERCECLOCALE": "0", "PYTHONUTF8": "0"}
+    with started(tmp_path, programs, unused_port(), "nohup", **ascii_locale) as run:
+        ignored_signals = re.findall(r"SigIgn:\s(\w+)", Path(f"/proc/{run.process.pid}/status").read_text())[0]
+        assert int(ignored_signals, 16) >> (signal.SIGHUP - 1) & 1
+        run.process.send_signal(signal.SIGHUP)
+        assert "Reading the state…" in requests.get(f"http://127.0.0.1:{run.port}/", timeout=60).text
+
+    first = int((tmp_path / "first-port").read_text())
+    wait_for("the end of all programs", lambda: not any(map(is_taken, [run.port, *range(first, first + PORT_COUNT)])))
 
 
 def test_invalid_port_is_explained(tmp_path):

@@ -6,6 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.docs.test_commands import TARGETS, VARIABLES
 
 MAKEFILE = Path(__file__).parents[2] / "Makefile"
@@ -76,15 +78,92 @@ def test_virtual_environment_without_python_is_recreated(tmp_path):
     subprocess.run([python, "-m", "pip", "--version"], check=True)
 
 
+@pytest.mark.parametrize("change", ["moved", "upgraded"])
+def test_outdated_virtual_environment_is_recreated(tmp_path, change):
+    def is_current(folder):
+        return subprocess.run(["make", "--question", ".venv/bin/python"], cwd=folder).returncode == 0
+
+    checkout = tmp_path / "it's here"
+    checkout.mkdir()
+    link_makefile(checkout)
+    subprocess.run(["python3", "-m", "venv", "--without-pip", ".venv"], cwd=checkout, check=True)
+    assert is_current(checkout)
+
+    if change == "moved":
+        checkout = checkout.rename(tmp_path / "there")
+    else:
+        [packages] = checkout.glob(".venv/lib/python3.*")
+        packages.rename(packages.with_name("python3.1"))
+
+    assert not is_current(checkout)
+    subprocess.run(["make", ".venv/bin/python"], cwd=checkout, check=True)
+    assert is_current(checkout)
+
+
+@pytest.mark.parametrize(
+    ("command", "mistake"),
+    [
+        ("make destroy stack=kind YES=1", "stack: did you mean STACK?"),
+        ("make up CONTXT=prod", "CONTXT: did you mean CONTEXT?"),
+        ("make destroy Yes=1", "Yes: did you mean YES?"),
+        ("make destroy kind", "kind: no such target"),
+        ("make destroy tools", "tools: no such target"),
+        ("make destroy STACK=", "STACK is empty"),
+        ("CONTEXT=' ' make restore EMPTY=yes", "CONTEXT is empty"),
+        ("MAKELEVEL=1 make down STAKC=kind", "STAKC: did you mean STACK?"),
+    ],
+)
+def test_mistaken_command_runs_nothing(tmp_path, command, mistake):
+    done = run_with_fake_python(tmp_path, ["sh", "-c", command])
+
+    assert (done.returncode, mistake in done.stderr) == (2, True)
+    assert not (tmp_path / "words").exists()
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "make destroy KUBECONFIG=a PULUMI_BACKEND_URL=b KUBE_CONTEXT=c STAGE=d V=1",
+        "make destroy stack=mine STACK=kind",
+        "MAKELEVEL=1 make destroy dir=a PORTS=b",
+        "make status render STACK=",
+    ],
+)
+def test_other_variables_pass_and_stdout_stays_empty(tmp_path, command):
+    done = run_with_fake_python(tmp_path, ["sh", "-c", f"{command} --no-print-directory"])
+
+    assert (done.returncode, done.stdout) == (0, "")
+    assert "installing Python packages" in done.stderr
+    assert "ops." in (tmp_path / "words").read_text()
+
+
+def test_pip_config_for_user_installs_is_overridden(tmp_path):
+    link_makefile(tmp_path)
+    (tmp_path / "app").mkdir()
+    (tmp_path / "app/requirements.txt").write_text("pip\n")
+    (tmp_path / "pip.conf").write_text("[install]\nuser = true\nno-index = true\n")
+
+    subprocess.run(["make", ".venv/app", "PIP_CONFIG_FILE=pip.conf"], cwd=tmp_path, check=True)
+
+
+def link_makefile(folder):
+    for name in ("Makefile", "tools"):
+        (folder / name).symlink_to(MAKEFILE.with_name(name))
+
+
 def program_arguments(folder, targets, values):
-    """Return all arguments of the programs of these targets. A stand-in for Python writes them into a file."""
+    """Return all arguments of the programs of these targets."""
+    done = run_with_fake_python(folder, ["make", *targets, *(f"{name}={value}" for name, value in values.items())])
+    assert done.returncode == 0, done.stderr
+    return (folder / "words").read_text().split("\0")
+
+
+def run_with_fake_python(folder, command):
+    """Run a command in a checkout whose Python only writes its arguments into the file `words`."""
     for name in ("requirements.txt", "app/requirements.txt", ".venv/bin/python"):
         file = folder / name
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text("""#!/bin/sh\nprintf '%s\\0' "$@" >> words\n""")
         file.chmod(0o755)
-    (folder / "Makefile").symlink_to(MAKEFILE)
-    assignments = [f"{name}={value}" for name, value in values.items()]
-    environment = {"PATH": os.environ["PATH"]}
-    subprocess.run(["make", *targets, *assignments], cwd=folder, env=environment, check=True)
-    return (folder / "words").read_text().split("\0")
+    link_makefile(folder)
+    return subprocess.run(command, cwd=folder, env={"PATH": os.environ["PATH"]}, capture_output=True, text=True)

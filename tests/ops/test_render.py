@@ -54,6 +54,19 @@ def test_exactly_the_used_variables_are_explained(stack, overrides):
     assert all(VARIABLE.fullmatch(value) for secret in secrets for value in secret["data"].values())
 
 
+@pytest.mark.parametrize("namespace", ["1234e56", "089", "0o17", "y"])
+def test_text_that_kubectl_would_misread_is_quoted(namespace):
+    assert f"namespace: '{namespace}'" in rendered("dev", {"namespace": namespace})
+
+
+def test_volume_of_a_few_bytes_is_refused(monkeypatch, capsys):
+    monkeypatch.setattr(sys, "argv", ["render", "--config=etcdStorage=100"])
+
+    assert render.main() == 1
+    output = capsys.readouterr()
+    assert (output.out, "etcdStorage is '100': it must be a number of bytes like '512Mi'" in output.err) == ("", True)
+
+
 def test_fully_configured_stack_needs_no_variables():
     images = {f"{image}Image": f"example.com/{image}:1.0" for image in ("counter", "etcd", "controller", "backup")}
     export = {"snapshotVolume": "export", "snapshotExport": "nas.example.com:/a"}

@@ -99,6 +99,9 @@ def test_invalid_stack_name_is_rejected(stack):
     ("text", "fault"),
     [
         ("config: [", "not YAML"),
+        ("config:\n  nodePort: 1\nha-counter:namespace: staging", "`namespace` is at the top level"),
+        ("Config:\n  ha-counter:namespace: staging", "`Config` is at the top level"),
+        ("config:\n  ha_counter:namespace: staging", "Did you mean `ha-counter:namespace`"),
         ("config: text", "`config` must hold keys and values"),
         ("config: {<<: text}", "`<<` merges keys and values alone"),
         ("config: {namespace: [a, b]}", r"namespace: is \['a', 'b'\], and must be a single value"),
@@ -114,8 +117,9 @@ def test_invalid_stack_file_is_rejected(file, text, fault):
 
 
 @pytest.mark.parametrize("before", ["", '  "ha-counter:namespace": "old"\n', "  namespace: old\n"])
-def test_set_value_changes_nothing_else(file, before):
-    file.write_text(f"config:\n{before}  ha-counter:nodePort: 1 # why\n", encoding="utf-8-sig")
+@pytest.mark.parametrize(("encoding", "newline"), [("utf-8-sig", "\n"), ("utf-16", "\r\n")])
+def test_set_value_changes_nothing_else(file, before, encoding, newline):
+    file.write_text(f"config:\n{before}  ha-counter:nodePort: 1 # why\n", encoding=encoding, newline=newline)
 
     stack_config.set_value("dev", "namespace", "new")
 

@@ -2,9 +2,10 @@ from dataclasses import replace
 
 import pytest
 
+from tools.commands import run
 from tools.errors import CommandError
 from tools.folders import cache_root
-from tools.go_module import GoModule, build, find_installed, programs_folder
+from tools.go_module import MIN_GO_VERSION, GoModule, build, find_installed, programs_folder
 
 GO_MOD = "module example\n\nrequire example.org/thing v1.34.4\n"
 
@@ -40,6 +41,7 @@ def go(install):
         """
         case $1 in
         version) echo go1.26 ;;
+        env) echo linux amd64 ;;
         build) for word; do case $word in -o=*) touch "${word#-o=}pause" ;; esac; done; eval "$THEN" ;;
         esac
         """,
@@ -70,6 +72,19 @@ def test_failed_build_leaves_no_folder(module, monkeypatch):
         build(module, lambda _: None)
 
     assert list(cache_root().glob("programs-*")) == []
+
+
+@pytest.mark.skipif(find_installed("go", "version", MIN_GO_VERSION) is None, reason="there is no Go on PATH")
+def test_settings_of_other_projects_are_ignored(module, monkeypatch, tmp_path):
+    (module.source / "go.mod").write_text("module example\n")
+    (module.source / "go.sum").write_text("")
+    (module.source / "pause/main.go").write_text("package main\nfunc main() {}\n")
+    (tmp_path / "go.work").write_text("go 1.21\n")
+    (tmp_path / "go.env").write_text("GOOS=windows\n")
+    for name, value in {"GOARCH": "wasm", "GOEXPERIMENT": "unknown", "GOENV": str(tmp_path / "go.env")}.items():
+        monkeypatch.setenv(name, value)
+
+    run([build(module, lambda _: None) / "pause"])
 
 
 def test_program_for_other_processors_is_ignored(install):

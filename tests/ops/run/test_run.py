@@ -2,15 +2,18 @@
 
 import asyncio
 import os
+import shutil
 import signal
 import socket
 import sys
 import threading
 from contextlib import suppress
+from types import SimpleNamespace
 
 import pytest
 
-from ops.run.__main__ import LOCALHOST, PORTS, _first_port, _reaches_replicas, _require_compatible_etcd, _run
+from ops.run.__main__ import LOCALHOST, _reaches_replicas, _run
+from ops.run.folder import PORTS, first_port, ports_reserved, require_compatible_etcd, require_room
 from ops.run.program import Program, supervised
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.ports import unused_port
@@ -92,20 +95,48 @@ def test_refused_connection_at_own_port_is_noticed(program):
 
 
 def test_next_run_uses_the_same_ports(tmp_path):
-    assert len({_first_port(tmp_path, 30180) for _ in range(3)}) == 1
+    assert len({first_port(tmp_path, 30180) for _ in range(3)}) == 1
 
 
 def test_members_and_replicas_leave_the_port_for_clients_free(tmp_path, monkeypatch):
-    monkeypatch.setattr("ops.run.__main__._taken_ports", lambda _: [])
+    monkeypatch.setattr("ops.run.folder._taken_ports", lambda _: [])
     monkeypatch.setattr("random.sample", lambda ports, k: ports[:k])
-    assert _first_port(tmp_path, PORTS[0] + 5) == PORTS[1]
+    assert first_port(tmp_path, PORTS[0] + 5) == PORTS[1]
     with pytest.raises(CommandError, match=f"use port {PORTS[1] + 5}: choose another"):
-        _first_port(tmp_path, PORTS[1] + 5)
+        first_port(tmp_path, PORTS[1] + 5)
+
+
+def test_copy_never_starts_beside_its_original(tmp_path):
+    original, copy = tmp_path / "original", tmp_path / "copy"
+    first = first_port(original, 30180)
+    (original / "etcd1").mkdir()
+    shutil.copytree(original, copy)
+
+    with (
+        ports_reserved(original, first),
+        pytest.raises(CommandError, match="runs already, in this checkout or in a copy"),
+    ):
+        _run(str(unused_port()), copy)
+    with ports_reserved(copy, first_port(copy, 30180)):  # as after a move
+        pass
+    (copy / "first-port").unlink()
+    with pytest.raises(CommandError, match="first-port is missing"):
+        _run(str(unused_port()), copy)
+
+
+def test_full_disk_is_named_at_once(tmp_path, monkeypatch):
+    monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=300 << 20))
+    with pytest.raises(CommandError, match=r"not enough disk space for .*: 300 MiB are free"):
+        _run(str(unused_port()), tmp_path)
+
+    for number in range(3):
+        (tmp_path / f"etcd{number}").mkdir()
+    require_room(tmp_path)
 
 
 def test_etcd_older_than_its_data_is_rejected(install, tmp_path):
     def run(version):
-        _require_compatible_etcd(install("etcd", f"echo 'etcd Version: {version}'"), tmp_path)
+        require_compatible_etcd(install("etcd", f"echo 'etcd Version: {version}'"), tmp_path)
 
     for version in ("3.6.16", "3.6.0", "3.10.0"):
         run(version)

@@ -23,7 +23,9 @@ class Page:
     """
 
     def __init__(self) -> None:
-        document, style, script = (_FOLDER.joinpath(f"page.{kind}").read_text() for kind in ("html", "css", "js"))
+        document, style, script = (
+            _FOLDER.joinpath(f"page.{kind}").read_text(encoding="utf-8") for kind in ("html", "css", "js")
+        )
         self._document = document.replace("/* page.css */", style).replace("/* page.js */", script).encode()
         hashes = (b64encode(hashlib.sha256(text.encode()).digest()).decode() for text in (style, script))
         self._headers = {"Content-Security-Policy": _POLICY.format(*hashes), "X-Content-Type-Options": "nosniff"}

@@ -1,0 +1,103 @@
+"""The folder with the data of `make run`, and the checks that its members can start there."""
+
+import fcntl
+import random
+import shutil
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from member.addresses import member_name
+from service import versions
+from tools import files, go_module
+from tools.errors import CommandError
+from tools.folders import cache_root
+from tools.ports import LOCALHOST, is_taken
+
+MEMBER_COUNT = 3
+
+# Each program has three consecutive ports, as in its pod. Clients reach all replicas at one shared port. The range is
+# below the ports that systems use for outgoing connections.
+PORT_COUNT = 3 * 2 * MEMBER_COUNT
+PORTS = range(20000, 30000, PORT_COUNT)
+
+# Bytes of a file of etcd's Raft log. A member makes the next one in advance at each start, and at first two.
+_LOG_FILE_SIZE = 64_000_000
+
+
+def first_port(folder: Path, clients_port: int) -> int:
+    """Return the first of the consecutive ports that the programs use.
+
+    It is the same in each run with this folder, because the members' data have each other's ports. Raises CommandError
+    if it is not known any more, or if one of the ports is the one for clients.
+    """
+    file = folder / "first-port"
+    if not file.exists():
+        if any(data_dir.exists() for data_dir in _data_dirs(folder)):
+            raise CommandError(
+                f"{file} is missing, and with other ports, the members could reach those of another folder. Put the "
+                f"file back, or delete {folder} to begin a new count"
+            )
+        free = (one for one in random.sample(PORTS, k=100) if not _taken_ports(one))
+        first = next(one for one in free if clients_port not in range(one, one + PORT_COUNT))
+        files.write(file, str(first))
+    first = int(file.read_text(encoding="utf-8"))
+    if clients_port in range(first, first + PORT_COUNT):
+        raise CommandError(f"the members and replicas in {folder} use port {clients_port}: choose another `PORT=`")
+    return first
+
+
+@contextmanager
+def ports_reserved(folder: Path, first: int) -> Iterator[None]:
+    """Keep other runs from these ports while the block runs. Raises CommandError if they are in use.
+
+    A copy of the folder has the same ports. Without the lock, both might find them free, and each get some of them.
+    """
+    file = cache_root() / f"run-{first}.lock"
+    file.parent.mkdir(parents=True, exist_ok=True)
+    with file.open("ab") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise CommandError(
+                f"the counter of {folder} runs already, in this checkout or in a copy of it. End that one first. For a "
+                f"separate counter in a copy, delete the copy's {folder}"
+            ) from None
+        if taken := _taken_ports(first):
+            raise CommandError(
+                f"the members and replicas in {folder} need ports of {LOCALHOST} that are taken. "
+                f"`lsof -i :{','.join(map(str, taken))}` names the processes"
+            )
+        yield
+
+
+def require_room(folder: Path) -> None:
+    """Raise CommandError if the disk is too full for the members, which would only fail again and again."""
+    log_files = sum(1 if data_dir.exists() else 2 for data_dir in _data_dirs(folder))
+    prepared = sum(file.stat().st_size for file in folder.glob("*/member/wal/*.tmp"))  # members delete these first
+    free, needed = shutil.disk_usage(folder).free + prepared, (log_files + 1) * _LOG_FILE_SIZE
+    if free < needed:
+        raise CommandError(
+            f"not enough disk space for {folder}: {free >> 20} MiB are free, but the members need {needed >> 20} MiB"
+        )
+
+
+def require_compatible_etcd(etcd: Path, folder: Path) -> None:
+    """Raise CommandError if a newer etcd has used the data, because this one would fail to start with them."""
+    file = folder / "etcd-version"
+    min_version = file.read_text(encoding="utf-8") if file.exists() else ""
+    version = go_module.version(etcd, "--version")
+    if version < versions.parse(min_version):
+        raise CommandError(
+            f"{etcd} is too old for the data in {folder}, which need etcd {min_version} or later: install that, or "
+            "take it off PATH, and one is built"
+        )
+    files.write(file, versions.format_version(version))
+
+
+def _data_dirs(folder: Path) -> list[Path]:
+    return [folder / member_name(number) for number in range(MEMBER_COUNT)]
+
+
+def _taken_ports(first: int) -> list[int]:
+    return [port for port in range(first, first + PORT_COUNT) if is_taken(port)]
