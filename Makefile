@@ -170,14 +170,14 @@ $(if $(shell $(PYTHON) -I tools/venv_check.py 2>/dev/null | grep -x outdated),$(
 	@python3 -c 'from signal import *; import venv; signal(SIGINT, SIG_DFL); venv.main(["--clear", ".venv"])'
 
 # It prints to stderr, because people redirect the output of other targets. `--no-user` overrides their pip.conf.
-INSTALL = echo 'installing Python packages into .venv' >&2; $(PYTHON) -m pip install >&2 --quiet --disable-pip-version-check --no-user
+INSTALL_WITH_PIP = echo 'installing Python packages into .venv' >&2; $(PYTHON) -m pip install >&2 --quiet --disable-pip-version-check --no-user
 
 .venv/app: app/requirements.txt .venv/bin/python
-	@$(INSTALL) --requirement app/requirements.txt
+	@$(INSTALL_WITH_PIP) --requirement app/requirements.txt
 	@touch $@
 
 .venv/installed: requirements.txt .venv/bin/python
-	@$(INSTALL) $$(grep -o '^uv==[^ ]*' requirements.txt)
+	@$(INSTALL_WITH_PIP) $$(grep -o '^uv==[^ ]*' requirements.txt)
 	@$(UV) pip install --quiet --requirement requirements.txt >&2
 	@touch $@
 

@@ -111,7 +111,7 @@ sys.exit(main.main())
             port, metrics_port = replica["PORT"], replica["METRICS_PORT"]
             assert get(port, "static").status_code == 200
             answer = get(port, "increment")
-            assert (answer.status_code, list(answer.json())) == (503, ["message"])
+            assert (answer.status_code, answer.json()["outcome"]) == (503, "not_counted")
             assert get(port, "healthz").status_code == 503
             assert [get(metrics_port, path).status_code for path in ("livez", "healthz")] == [200, 503]
             assert [get(port, path).status_code for path in ("livez", "metrics", "version")] == [404] * 3

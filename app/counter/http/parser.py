@@ -34,6 +34,7 @@ class Parser(HTTPRequestParser):  # type: ignore[misc]
         connection_close: Whether the connection is closed after this request, and nothing more is read from it.
     """
 
+    completed: bool
     raw = b""
     misspelled_key_header = ""
 
