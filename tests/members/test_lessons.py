@@ -116,8 +116,10 @@ def repeat_until_output(command):
     return output
 
 
-def test_killed_process_leaves_nobody_who_answers(follow):
-    follow("One process")
+def test_killed_process_leaves_nobody_who_answers(tmp_path, programs):
+    # Not in the shared checkout: the first value is 1 only if the next lesson, with the same total, has not yet run.
+    with checkout(tmp_path, programs), closing(Terminal(tmp_path)) as terminal:
+        type_commands(terminal, "One process")
 
 
 def test_two_processes_give_the_same_values(follow):
