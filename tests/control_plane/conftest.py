@@ -14,6 +14,7 @@ from tests.control_plane.members import Members
 from tests.control_plane.nodes import Nodes
 from tests.control_plane.stack import Stack
 from tests.quick_runs import quick_runs  # noqa: F401
+from tests.time_limit import skip_after
 from tools import go_module
 from tools.errors import safe_print
 from tools.waiting import wait_for
@@ -21,6 +22,11 @@ from tools.waiting import wait_for
 # A namespace can't be emptied within a test's time, so each stack has another one, and another port on all nodes.
 _NUMBERS = itertools.count()
 _FIRST_NODE_PORT = 30000
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup():
+    skip_after(share=0.5)  # the tests on a local cluster come later, and the most important ones must have time
 
 
 @pytest.fixture(scope="session")

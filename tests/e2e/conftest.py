@@ -3,7 +3,6 @@
 import fcntl
 import os
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -13,6 +12,7 @@ from local.layout import STATE_ROOT, find_layout
 from tests.e2e import browser
 from tests.e2e.commands import CHECKOUT, make, run
 from tests.e2e.host import differences, host_state
+from tests.time_limit import skip_after
 from tools.errors import CommandError
 from tools.folders import cache_root
 
@@ -23,8 +23,6 @@ ALWAYS = ("test_walk_through", "test_losses")
 AS_TIME_ALLOWS = ("test_up_again", "test_placement", "test_access", "test_page", "test_manifests")
 
 HERE = Path(__file__).parent
-START = time.monotonic()
-MINUTES = float(os.environ.get("MINUTES") or "inf")
 
 
 def pytest_collection_modifyitems(items):
@@ -40,8 +38,8 @@ def pytest_collection_modifyitems(items):
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item):
-    if item.path.stem not in ALWAYS and time.monotonic() - START > 60 * MINUTES:
-        pytest.skip(f"not run: {MINUTES:g} minutes are over")
+    if item.path.stem not in ALWAYS:
+        skip_after(share=1)
 
 
 @pytest.fixture(scope="session")

@@ -1,0 +1,15 @@
+"""The time limit of `make e2e MINUTES=...`, which keeps a slow machine within the time that CI has."""
+
+import os
+import time
+
+import pytest
+
+_START = time.monotonic()
+_MINUTES = float(os.environ.get("MINUTES") or "inf")
+
+
+def skip_after(share: float) -> None:
+    """Skip the current test if this share of the time is over."""
+    if time.monotonic() - _START > 60 * _MINUTES * share:
+        pytest.skip(f"not run: {_MINUTES * share:g} minutes are over")
