@@ -117,7 +117,7 @@ def test_returned_ticket_is_not_held_again(replica):
         return retry(shop["sell"], shop["new_attempt"]())
 
     assert buy() == 2
-    retry(shop["take_back"], 1)
+    retry(shop["take_back"], 2)  # not 1, whose key the replica may still know from the test above
     assert [buy(), buy()] == [3, None]
 
 
