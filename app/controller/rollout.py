@@ -35,7 +35,8 @@ def member_to_update(facts: Facts, starting: Collection[int]) -> int | None:
     if stopping or updated - (serving & rollout.ready) or facts.voter_count != facts.kubernetes.members_wanted:
         return None
     staying = serving - rollout.terminating
-    spare = [member for member in outdated if facts.voter_count == 1 or _is_quorum(staying - {member}, facts)]
+    # A member that is ready but does not serve may hang. It is left until it counts as down, and is killed sooner.
+    spare = [member for member in outdated & serving if facts.voter_count == 1 or _is_quorum(staying - {member}, facts)]
     # The leader comes last, so that etcd gets a new leader only once.
     return min(spare, key=lambda member: (member == facts.leader, member), default=None)
 

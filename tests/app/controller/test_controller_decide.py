@@ -139,6 +139,12 @@ def test_update_replaces_members_that_are_down_first():
     assert decision.message.endswith("; updating etcd-0")
 
 
+def test_update_waits_until_a_hanging_member_is_not_ready():
+    answering = {1: RUNNING[1], 2: RUNNING[2]}
+    decision = decide_on(answering, kubernetes=kubernetes_with(outdated={0, 1, 2}, ready={0, 1, 2}), quorum=ONE_DOWN)
+    assert decision.actions == (), "with the usual grace period, it would hold up the update for two minutes"
+
+
 @pytest.mark.parametrize(("outdated", "member"), [({0, 1, 2}, 1), ({0, 2}, 2), ({0}, 0)])
 def test_update_replaces_the_leader_last(outdated, member):
     kubernetes, statuses = kubernetes_with(outdated=outdated, ready={0, 1, 2}), {0: Status(100, 77, 100, 1)}
