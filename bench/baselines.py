@@ -12,10 +12,9 @@ from dataclasses import replace
 from pathlib import Path
 
 from chaos.system import System
-from local.cluster import binaries
 from local.cluster.images import dockerfile_image
 from ops.stack_config import PROJECT_FOLDER
-from tools import go_module, images
+from tools import etcd_programs, go_compiler, go_module, images
 from tools.commands import run
 from tools.ports import LOCALHOST, answers_ok
 from tools.waiting import wait_for
@@ -73,11 +72,12 @@ def _build(system: System) -> str:
     bases = [f"ARG {argument}={dockerfile_image(argument)}\n" for argument in ("ETCD_IMAGE", "PYTHON_IMAGE")]
     with tempfile.TemporaryDirectory() as folder:
         context = shutil.copytree(PROGRAMS, Path(folder, "context"))
-        # It uses the module of the local cluster's programs, whose packages Go has already compiled with these options.
+        # It uses etcd's module, whose packages Go has already compiled with these flags.
+        go = go_compiler.find(print)
         run(
-            [go_module.find_go(), "build", "-trimpath", f"-o={context / 'count'}", PROGRAMS / "main.go"],
-            env={**os.environ, "CGO_ENABLED": "0"},
-            cwd=binaries.MODULE,
+            [go, "build", *go_module.FLAGS, f"-o={context / 'count'}", PROGRAMS / "main.go"],
+            env=go_compiler.environment(go),
+            cwd=etcd_programs.MODULE,
         )
         recipe = context / "Dockerfile"
         recipe.write_text("".join(bases) + recipe.read_text(encoding="utf-8"), encoding="utf-8")

@@ -77,7 +77,7 @@ class System:
 
     def kubectl(self, *arguments: str) -> str:
         """Return what kubectl printed. Raises CommandError if it fails."""
-        command = [str(binaries.folder() / "kubectl"), "--namespace", self.namespace, *arguments]
+        command = [str(binaries.kubernetes("kubectl")), "--namespace", self.namespace, *arguments]
         return commands.run(command, env={**os.environ, **self.layout.environment})
 
     def etcdctl(self, *arguments: str) -> str:

@@ -54,7 +54,7 @@ def _run(arguments: argparse.Namespace) -> int:
     elif arguments.command == "kubectl":
         layout = existing_layout(name)
         daemons.require_running(layout)
-        os.execve(binaries.folder() / "kubectl", ["kubectl", *arguments.words], {**os.environ, **layout.environment})
+        os.execve(binaries.kubernetes("kubectl"), ["kubectl", *arguments.words], {**os.environ, **layout.environment})
     return 0
 
 

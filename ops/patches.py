@@ -1,24 +1,33 @@
-"""`make outdated` and `make upgrade` for etcd's image, and for Go modules, from which Kubernetes and etcd are built.
+"""`make outdated` and `make upgrade` for etcd's image, for Go modules, and for the programs from conda-forge.
 
 They take only new patch versions. A new minor version is another system, so a person has to choose it.
 """
 
+import json
 import re
 import sys
+from collections.abc import Collection
+from dataclasses import asdict
 from pathlib import Path
+from typing import Any
 
 from local.cluster import binaries
 from local.cluster.images import DOCKERFILE, dockerfile_image
 from ops.stack_config import PROJECT_FOLDER
-from tools import etcd_programs
+from tools import conda_forge, downloads, etcd_programs, files, go_compiler
 from tools.commands import run
+from tools.conda_forge import Pin
 from tools.errors import exit_code
-from tools.go_module import find_go, go_environment
+
+if sys.version_info >= (3, 14):
+    from compression import zstd
+else:
+    from backports import zstd
 
 # The modules to upgrade, each with the prefix of all modules that are released together with it.
 ETCD = {"go.etcd.io/etcd/client/v3": "go.etcd.io/etcd/"}
-KUBERNETES = {
-    "k8s.io/kubernetes": "k8s.io/",
+HELPERS = {
+    "k8s.io/client-go": "k8s.io/",
     "github.com/coredns/coredns": "github.com/coredns/coredns",
     "github.com/cloudnativelabs/kube-router/v2": "github.com/cloudnativelabs/kube-router/",
 }
@@ -27,7 +36,7 @@ NEWEST_KUBERNETES = PROJECT_FOLDER / "tests/control_plane/newest_kubernetes"
 # By the folder of the go.mod.
 FAMILIES = {
     etcd_programs.MODULE: ETCD,
-    binaries.MODULE: ETCD | KUBERNETES,
+    binaries.HELPERS.source: HELPERS,
     NEWEST_KUBERNETES: {"k8s.io/kubernetes": "k8s.io/"},
 }
 
@@ -49,6 +58,53 @@ def images(upgrade: bool) -> None:
 
 
 def go(upgrade: bool) -> None:
+    """Print or upgrade the versions of all programs that are written in Go."""
+    go_modules(upgrade)
+    conda_packages(upgrade)
+
+
+def conda_packages(upgrade: bool) -> None:
+    """Print the pinned packages that have a newer version, or pin their newest patches."""
+    pins = conda_forge.pins()
+    for name, published in _published_pins(pins).items():
+        current = _numbers(pins[name].version)
+        newer = [pin for pin in published if _numbers(pin.version) > current]
+        patches = [pin for pin in newer if _numbers(pin.version)[:2] == current[:2]]
+        if upgrade and patches:
+            pins[name] = patches[-1]
+        elif newer and not upgrade:
+            versions = dict.fromkeys(pin.version for pin in [*patches[-1:], newer[-1]])
+            print(f"conda-forge: {name} {pins[name].version} [{', '.join(versions)}]")
+    if upgrade:
+        files.write(conda_forge.PINS, json.dumps({name: asdict(pin) for name, pin in pins.items()}, indent=2) + "\n")
+
+
+def _published_pins(names: Collection[str]) -> dict[str, list[Pin]]:
+    """Return the channel's releases of these packages, by name. The newest version's best build is the last one.
+
+    The best build has the fewest dependencies, because none are installed. For Go, this is the one without C.
+    """
+
+    def unless_other_package(record: dict[str, Any]) -> dict[str, Any] | None:  # all records would take gigabytes
+        return None if "build" in record and record.get("name") not in names else record
+
+    print("reading conda-forge's index", file=sys.stderr)
+    index = zstd.decompress(b"".join(downloads.chunks(f"{conda_forge.CHANNEL}/repodata.json.zst")))
+    records = json.loads(index, object_hook=unless_other_package)["packages.conda"].values()
+    releases = [each for each in records if each and re.fullmatch(r"\d+(\.\d+)*", each["version"])]
+    releases.sort(key=lambda each: (_numbers(each["version"]), -len(each["depends"]), each["build_number"]))
+    return {
+        name: [Pin(each["version"], each["build"], each["sha256"]) for each in releases if each["name"] == name]
+        for name in names
+    }
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(number) for number in version.split(".")]
+
+
+def go_modules(upgrade: bool) -> None:
+    """Print the Go modules that have a newer version, or require their newest patches."""
     for folder, families in FAMILIES.items():
         if not upgrade:
             for line in _go(folder, "list", "-m", "-u", *families).splitlines():
@@ -72,8 +128,8 @@ def _version(folder: Path, module: str) -> str:
 
 
 def _go(folder: Path, *arguments: str) -> str:
-    program = find_go()
-    return run([program, *arguments], env=go_environment(program), cwd=folder)
+    program = go_compiler.find(print)
+    return run([program, *arguments], env=go_compiler.environment(program), cwd=folder)
 
 
 if __name__ == "__main__":

@@ -30,7 +30,7 @@ def up(arguments: argparse.Namespace) -> None:
     """Start the cluster unless the user named its context, deploy the counter, and print its address."""
     context, cluster_name = cluster_of(arguments)
     if cluster_name:
-        if not binaries.folder().exists():
+        if not binaries.helper("coredns").exists():
             print(FIRST_TIME)
         cluster.up(cluster_name)
     target = target_of(arguments)

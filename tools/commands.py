@@ -1,11 +1,15 @@
 """Functions that run other programs, and capture their output or leave the terminal to them."""
 
+import contextlib
+import os
+import shutil
 import signal
 import subprocess
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from service import versions
 from tools.errors import CommandError
 
 
@@ -36,3 +40,22 @@ def run_interactive(command: Sequence[str], failure: str, **options: Any) -> Non
         raise SystemExit(128 + signal.SIGINT)
     if code != 0:
         raise CommandError(failure)
+
+
+def find_installed(program: str, version_argument: str, min_version: tuple[int, int]) -> Path | None:
+    """Return the path of a program on PATH, or None if it is missing, fails or is older than `min_version`."""
+    path = shutil.which(program)
+    if path is not None:
+        with contextlib.suppress(CommandError, OSError):
+            if version(path, version_argument) >= min_version:
+                return Path(path)
+    return None
+
+
+def version(program: str | Path, version_argument: str) -> tuple[int, ...]:
+    """Return a program's minor version, such as (3, 7). Raises CommandError if the program fails.
+
+    With `version_argument`, the program prints its version.
+    """
+    # Otherwise, `go` may download and run the version that a go.mod in this folder asks for.
+    return versions.parse(run([program, version_argument], env={**os.environ, "GOTOOLCHAIN": "local"}))

@@ -1,144 +1,95 @@
-"""Programs that conda-forge has built, downloaded once into the cache.
+"""Programs that conda-forge has built for Linux on x86-64, downloaded once into the cache.
 
-Each package is pinned with its hash, so neither conda nor a solver is needed. Packages are only unpacked: their
-dependencies are not added, and paths of conda's in their files are not replaced. Programs written in Go need neither.
+`conda_forge.json` pins each package with its hash, so neither conda nor a solver is needed. Packages are only unpacked:
+their dependencies are not added, and paths of conda's in their files are not replaced. Programs written in Go need
+neither.
 
 `make run` may need a program while Python's packages are being installed, so this module uses the standard library
 only.
 """
 
 import hashlib
-import http.client
 import importlib.util
+import json
+import os
 import platform
 import sys
-import urllib.request
 import zipfile
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from tools import files, locks
 from tools.commands import run
-from tools.errors import CommandError
+from tools.downloads import download
 from tools.folders import cache_root
 
-CHANNEL = "https://conda.anaconda.org/conda-forge"
-TIMEOUT = 60.0  # seconds without a byte from the channel
-CHUNK_BYTES = 10_000_000  # progress is reported after each chunk
+CHANNEL = "https://conda.anaconda.org/conda-forge/linux-64"
+PINS = Path(__file__).with_suffix(".json")
 
 # Packages are compressed with Zstandard. This is the module that Python has for it since 3.14.
 ZSTD_FROM_PYPI = "backports.zstd==1.9.0"
 
-# conda's names of the platforms, by Python's names of the system and the processor.
-_PLATFORMS = {
-    "Linux x86_64": "linux-64",
-    "Linux aarch64": "linux-aarch64",
-    "Darwin x86_64": "osx-64",
-    "Darwin arm64": "osx-arm64",
-}
-
 
 @dataclass(frozen=True)
-class Build:
-    """A package's file for one platform. `micromamba search --platform PLATFORM NAME=VERSION` prints both values."""
+class Pin:
+    """One file of a package. `micromamba search NAME=VERSION` prints these values."""
 
-    name: str
+    version: str
+    build: str
     sha256: str
 
 
-@dataclass(frozen=True)
-class Package:
-    """One version of a package. The keys of `builds` are conda's platforms, such as "linux-64"."""
-
-    name: str
-    version: str
-    builds: Mapping[str, Build]
-
-    @property
-    def build(self) -> Build:
-        """The build for this machine. Raises CommandError if none is pinned."""
-        if this_platform() not in self.builds:
-            raise CommandError(
-                f"no build of conda-forge's {self.name} {self.version} is pinned for {this_platform()}, only for "
-                f"{', '.join(self.builds)}"
-            )
-        return self.builds[this_platform()]
+def pins() -> dict[str, Pin]:
+    """Return the pin of each package, by the package's name."""
+    return {name: Pin(**values) for name, values in json.loads(PINS.read_text(encoding="utf-8")).items()}
 
 
-def this_platform() -> str:
-    """Return conda's name of this machine's platform, or Python's names for a platform that has no pins."""
-    machine = f"{platform.system()} {platform.machine()}"
-    return _PLATFORMS.get(machine, machine)
+def runs_here() -> bool:
+    """Return whether this machine can run the programs."""
+    return (platform.system(), platform.machine()) == ("Linux", "x86_64")
 
 
-def packages_folder(packages: Sequence[Package]) -> Path:
-    """Return the folder of the installed packages. Raises CommandError if one has no build for this machine."""
-    digest = hashlib.sha256(" ".join(package.build.sha256 for package in packages).encode())
-    return cache_root() / f"{packages[0].name}-{packages[0].version}-{digest.hexdigest()[:12]}"
+def programs_folder(packages: Sequence[str]) -> Path:
+    """Return the folder with the programs of these packages. Its path changes with their pins."""
+    digest = hashlib.sha256(" ".join(pins()[name].sha256 for name in packages).encode())
+    return cache_root() / f"{packages[0]}-{pins()[packages[0]].version}-{digest.hexdigest()[:12]}" / "bin"
 
 
-def install(packages: Sequence[Package], progress: Callable[[str], None]) -> Path:
-    """Return a folder with the files of all these packages, whose programs are in `bin`. Downloads them if needed.
+def install(packages: Sequence[str], progress: Callable[[str], None]) -> Path:
+    """Return the folder with the programs of these packages. Downloads them if it doesn't exist.
 
     Raises CommandError if a package can't be downloaded or unpacked, or is not the pinned one.
     """
-    target = packages_folder(packages)
-    with locks.held(cache_root() / f"{packages[0].name}.lock"):
+    target = programs_folder(packages).parent
+    with locks.held(cache_root() / f"{packages[0]}.lock"):
         if not target.is_dir():
             with files.staging_folder(target) as staging:
-                archives = [_download(package, staging, progress) for package in packages]
+                archives = [_download_archive(name, staging, progress) for name in packages]
                 progress("unpacking")
-                tar = _tar_command(staging)
-                for archive in archives:
-                    run([*tar, "--filter=data", "--extract", archive, staging / "files"])
+                _unpack(archives, staging / "files")
                 (staging / "files").rename(target)
-    return target
+    return programs_folder(packages)
 
 
-def _download(package: Package, folder: Path, progress: Callable[[str], None]) -> Path:
-    """Download a package into the folder, check its hash, and return the path of the tar archive with its files."""
-    stem = f"{package.name}-{package.version}-{package.build.name}"
-    url, file = f"{CHANNEL}/{this_platform()}/{stem}.conda", folder / f"{stem}.conda"
-    digest = hashlib.sha256()
-    progress(f"downloading {package.name} {package.version}")
-    with file.open("wb") as sink:
-        for chunk in _chunks(url):
-            sink.write(chunk)
-            digest.update(chunk)
-            progress(f"downloading {package.name} {package.version}: {sink.tell() / 1e6:.0f} MB")
-    if digest.hexdigest() != package.build.sha256:
-        raise CommandError(
-            f"the download of {url} is incomplete or was changed: its SHA-256 is {digest.hexdigest()}, and must be "
-            f"{package.build.sha256}. Nothing was installed. Repeat the command"
-        )
+def _download_archive(name: str, folder: Path, progress: Callable[[str], None]) -> Path:
+    """Download a package into the folder, and return the path of the tar archive with its files."""
+    pin = pins()[name]
+    stem = f"{name}-{pin.version}-{pin.build}"
     # The format: https://docs.conda.io/projects/conda-build/en/stable/resources/package-spec.html
-    with zipfile.ZipFile(file) as content:
-        return Path(content.extract(f"pkg-{stem}.tar.zst", folder))
+    with zipfile.ZipFile(download(f"{CHANNEL}/{stem}.conda", pin.sha256, folder, progress)) as package:
+        return Path(package.extract(f"pkg-{stem}.tar.zst", folder))
 
 
-def _chunks(url: str) -> Iterator[bytes]:
-    """Yield the content of a URL. Raises CommandError if the download fails."""
-    try:
-        with urllib.request.urlopen(url, timeout=TIMEOUT) as answer:
-            while chunk := answer.read(CHUNK_BYTES):
-                yield chunk
-    except (OSError, http.client.HTTPException) as error:
-        raise CommandError(
-            f"can't download {url}: {error}. Check the network and the variables HTTPS_PROXY and SSL_CERT_FILE, and "
-            "repeat the command"
-        ) from error
-
-
-def _tar_command(folder: Path) -> list[str | Path]:
-    """Return the command of a `tarfile` module that knows Zstandard. If Python has none, install one in the folder."""
-    if sys.version_info >= (3, 14):
-        return [sys.executable, "-I", "-m", "tarfile"]
-    python = Path(sys.executable)
-    if not (importlib.util.find_spec("backports") and importlib.util.find_spec("backports.zstd")):
-        import venv
-
-        venv.create(folder / "venv", symlinks=True, with_pip=True)
-        python = folder / "venv/bin/python"
-        run([python, "-I", "-m", "pip", "install", "--no-user", "--only-binary=:all:", ZSTD_FROM_PYPI])
-    return [python, "-P", "-m", "backports.zstd.tarfile"]
+def _unpack(archives: Sequence[Path], target: Path) -> None:
+    """Unpack tar archives into the target. If Python does not know Zstandard, install a module beside the target."""
+    module = "tarfile" if sys.version_info >= (3, 14) else "backports.zstd.tarfile"
+    packages = target.with_name("python")
+    if module != "tarfile" and not (
+        importlib.util.find_spec("backports") and importlib.util.find_spec("backports.zstd")
+    ):
+        options = ["--no-user", "--only-binary=:all:", f"--target={packages}"]
+        run([sys.executable, "-I", "-m", "pip", "install", *options, ZSTD_FROM_PYPI])
+    for archive in archives:
+        command: list[str | Path] = [sys.executable, "-P", "-m", module, "--filter=data", "--extract", archive, target]
+        run(command, env={**os.environ, "PYTHONPATH": str(packages)})

@@ -8,7 +8,8 @@ import sys
 from pathlib import Path
 
 from service import versions
-from tools import go_module
+from tools import go_compiler, go_module
+from tools.commands import find_installed
 from tools.errors import CommandError, exit_code, safe_print
 from tools.go_module import GoModule, Progress
 
@@ -25,24 +26,28 @@ def ensure_etcd() -> Path:
     Raises CommandError with the ways to get etcd.
     """
     try:
-        return go_module.find_installed("etcd", "--version", MIN_VERSION) or build() / "etcd"
+        return find_installed("etcd", "--version", MIN_VERSION) or build() / "etcd"
     except CommandError as error:
         raise CommandError(
             f"there is no etcd {versions.format_version(MIN_VERSION)} or later on PATH, and it can't be built: "
             f"{error}\n"
             f"Install it (`brew install etcd`, or https://github.com/etcd-io/etcd/releases), or Go "
-            f"{versions.format_version(go_module.MIN_GO_VERSION)} or later (https://go.dev/dl) to build it"
+            f"{versions.format_version(go_compiler.MIN_VERSION)} or later (https://go.dev/dl) to build it"
         ) from error
 
 
-def build(module: Path = MODULE, progress: Progress = lambda state: safe_print(f"building etcd: {state}")) -> Path:
-    """Return the folder with PROGRAMS in the version that `module` names, which is the deployed one by default.
-
-    Builds them if they are not in the cache. Raises CommandError with the path of the log.
-    """
+def module(source: Path = MODULE) -> GoModule:
+    """Return PROGRAMS in the version that the go.mod in `source` names, which is the deployed one by default."""
     packages = tuple(f"go.etcd.io/etcd/{name}/v3" for name in ("server", *PROGRAMS[1:]))
-    programs = GoModule("etcd-programs", module, packages, links={"etcd": "server"})
-    return go_module.build(programs, progress)
+    return GoModule("etcd-programs", source, packages, links={"etcd": "server"})
+
+
+def build(source: Path = MODULE, progress: Progress = lambda state: safe_print(f"building etcd: {state}")) -> Path:
+    """Return the folder with the programs of `module(source)`. Builds them if they are not in the cache.
+
+    Raises CommandError with the path of the log.
+    """
+    return go_module.build(module(source), progress)
 
 
 if __name__ == "__main__":

@@ -57,7 +57,7 @@ def _run(arguments: argparse.Namespace) -> None:
     )
     port = int(target.config["nodePort"])
     host = None if target.config["serviceType"] == "ClusterIP" else answering_address(kube, namespace, port)
-    os.environ["PATH"] += f":{binaries.folder()}"  # for machines that have no kubectl
+    os.environ["PATH"] += f":{binaries.kubernetes('kubectl').parent}"  # for machines that have no kubectl
     if kubeconfig := target.config["kubeconfig"]:
         os.environ["KUBECONFIG"] = str(Path(kubeconfig).expanduser())
     kubectl_options = f"--namespace {namespace}"

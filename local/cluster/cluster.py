@@ -5,13 +5,13 @@ import os
 import platform
 import shutil
 import sys
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from pathlib import Path
 
 from local.cluster import binaries, certificates, control_plane, images, network, node, registry
 from local.layout import Layout, find_or_create, locked, release
 from local.machine import cgroups, daemons, host, packages
-from tools import etcd_programs, go_module, locks
+from tools import conda_forge, etcd_programs, go_module, locks
 from tools.errors import CommandError
 from tools.folders import cache_root
 from tools.kube.kube import Kube, is_ready
@@ -22,7 +22,9 @@ from tools.steps import Steps
 DISK_SPACE = 2 << 30
 
 PACKAGES = "packages"
-PROGRAMS = "Kubernetes, etcd and CoreDNS (built)"
+KUBERNETES = "Kubernetes (downloaded)"
+ETCD = "etcd (compiled)"
+HELPERS = "CoreDNS, firewall and provisioner (compiled)"
 PYTHON = "Python base image (Debian packages)"
 NETWORK = "network and certificates"
 CONTROL_PLANE = "control plane"
@@ -57,9 +59,11 @@ def build() -> None:
     Raises CommandError that names what failed.
     """
     require_linux_root()
-    steps = Steps([PACKAGES, PROGRAMS, PYTHON])
-    with steps.shown():
-        _build(steps)
+    steps = Steps([KUBERNETES, ETCD, HELPERS, PACKAGES, PYTHON])
+    with steps.shown(), ThreadPoolExecutor() as executor:
+        _, all_programs = _get_programs(executor, steps)
+        _install_from_debian(steps)
+        all_programs.result()
 
 
 def up(name: str, size: int | None = None) -> None:
@@ -70,21 +74,23 @@ def up(name: str, size: int | None = None) -> None:
     layout = find_or_create(name, size)
     layout.set_environment()
     _require_room(layout.state_folder)
-    steps = Steps([PACKAGES, PROGRAMS, PYTHON, NETWORK, CONTROL_PLANE, IMAGES, NODES])
-    with steps.shown():
-        programs_folder = _build(steps)
+    steps = Steps([KUBERNETES, ETCD, HELPERS, PACKAGES, PYTHON, NETWORK, IMAGES, CONTROL_PLANE, NODES])
+    with steps.shown(), ThreadPoolExecutor() as executor:
+        etcd, all_programs = _get_programs(executor, steps)
+        _install_from_debian(steps)
         with steps.step(NETWORK):
             certificates.create(layout)
             host.prepare(layout)
             network.up(layout)
-        with ThreadPoolExecutor() as executor:
-            images_provided = executor.submit(_provide_images, layout, programs_folder, steps)
-            with steps.step(CONTROL_PLANE):
-                control_plane.start(layout, programs_folder)
-            images_provided.result()
+        etcd.result()
+        images_provided = executor.submit(_provide_images, layout, steps, all_programs)
+        all_programs.result()
+        with steps.step(CONTROL_PLANE):
+            control_plane.start(layout)
+        images_provided.result()
         with steps.step(NODES):
             for machine in layout.nodes:
-                node.start(layout, machine, programs_folder)
+                node.start(layout, machine)
             kube = Kube(layout.name, layout.kubeconfig)
             daemons.wait_until(
                 layout, "all nodes are ready", lambda: sum(map(is_ready, kube.list("v1", "Node"))) == layout.size
@@ -122,32 +128,44 @@ def _require_room(folder: Path) -> None:
         )
 
 
-def _build(steps: Steps) -> Path:
+def _get_programs(executor: Executor, steps: Steps) -> tuple[Future[None], Future[None]]:
+    """Begin to download and compile the programs. Return when etcd's are there, and when all are."""
     _require_room(cache_root())
 
-    def programs() -> Path:
-        with steps.step(PROGRAMS) as report:
+    def download_kubernetes() -> None:
+        with steps.step(KUBERNETES) as report:
+            conda_forge.install(binaries.KUBERNETES, report)
+
+    def compile_etcd() -> None:
+        with steps.step(ETCD) as report:
             etcd_programs.build(progress=report)
-            return go_module.build(binaries.toolchain(), report)
 
-    def python() -> None:
-        with steps.step(PYTHON):
-            images.build_python_root()
+    def compile_helpers() -> None:
+        etcd.result()  # the helpers share packages with etcd, which they then find in Go's cache
+        with steps.step(HELPERS) as report:
+            go_module.build(binaries.HELPERS, report)
+        kubernetes.result()
 
-    # Clusters of any name share what is built.
-    with locks.held(cache_root() / "build.lock"):
+    kubernetes, etcd = executor.submit(download_kubernetes), executor.submit(compile_etcd)
+    return etcd, executor.submit(compile_helpers)
+
+
+def _install_from_debian(steps: Steps) -> None:
+    with locks.held(cache_root() / "build.lock"):  # clusters of any name share what is installed
         with steps.step(PACKAGES) as report:
             missing = packages.missing()
             report(f"installing {', '.join(missing)}" if missing else "")
             packages.install(missing)
-        # The first computes, the second mostly waits for the network.
-        with ThreadPoolExecutor() as executor:
-            programs_built, python_built = executor.submit(programs), executor.submit(python)
-            python_built.result()
-            return programs_built.result()
+        with steps.step(PYTHON):
+            images.build_python_root()
 
 
-def _provide_images(layout: Layout, programs_folder: Path, steps: Steps) -> None:
+def _provide_images(layout: Layout, steps: Steps, all_programs: Future[None]) -> None:
     with steps.step(IMAGES) as report:
         registry.start(layout)
-        images.provide(layout, images.base_images(programs_folder), report)
+        images.provide(layout, images.base_images(), report)
+        if not all_programs.done():  # use the time, because the deployment can't begin yet
+            report("building the counter's images")
+            images.fill_build_cache()
+        all_programs.result()
+        images.provide(layout, [images.pause_image()], report)

@@ -3,8 +3,7 @@
 They run in a network namespace of their own, so that none of them listens on this machine's addresses.
 """
 
-from pathlib import Path
-
+from local.cluster import binaries
 from local.cluster.network import nsenter_command
 from local.cluster.node import kube_proxy
 from local.layout import Layout
@@ -34,7 +33,7 @@ STORAGE_CLASS = {
 }
 
 
-def start(layout: Layout, binaries: Path) -> None:
+def start(layout: Layout) -> None:
     """Start the control plane, unless all of it runs. Raises CommandError if the API server does not answer in time."""
     pki, folder = layout.pki, layout.control_plane.folder
     dns = folder / "Corefile"
@@ -42,9 +41,9 @@ def start(layout: Layout, binaries: Path) -> None:
     kubeconfig = f"--kubeconfig={layout.kubeconfig}"
     programs: dict[str, list[object]] = {
         # If this machine crashes, the local cluster's objects may be lost. In return, etcd never waits for a disk.
-        "etcd": [binaries / "etcd", f"--data-dir={folder / 'etcd'}", "--unsafe-no-fsync"],
+        "etcd": [binaries.etcd("etcd"), f"--data-dir={folder / 'etcd'}", "--unsafe-no-fsync"],
         "kube-apiserver": [
-            binaries / "kube-apiserver",
+            binaries.kubernetes("kube-apiserver"),
             f"--advertise-address={layout.control_plane.address}",
             "--etcd-servers=http://127.0.0.1:2379",
             f"--service-cluster-ip-range={layout.service_network}",
@@ -62,7 +61,7 @@ def start(layout: Layout, binaries: Path) -> None:
             f"--service-account-signing-key-file={pki}/service-account.key",
         ],
         "kube-controller-manager": [
-            binaries / "kube-controller-manager",
+            binaries.kubernetes("kube-controller-manager"),
             kubeconfig,
             # Without this file, pods can't verify the API server's certificate.
             f"--root-ca-file={pki}/ca.crt",
@@ -72,11 +71,11 @@ def start(layout: Layout, binaries: Path) -> None:
             "--leader-elect=false",
             f"--flex-volume-plugin-dir={layout.state_folder / 'volume-plugins'}",  # by default in /usr
         ],
-        "kube-scheduler": [binaries / "kube-scheduler", kubeconfig, "--leader-elect=false"],
-        "provisioner": [binaries / "provisioner", kubeconfig, f"--root={layout.state_folder / 'volumes'}"],
-        "coredns": [binaries / "coredns", f"-conf={dns}"],
+        "kube-scheduler": [binaries.kubernetes("kube-scheduler"), kubeconfig, "--leader-elect=false"],
+        "provisioner": [binaries.helper("provisioner"), kubeconfig, f"--root={layout.state_folder / 'volumes'}"],
+        "coredns": [binaries.helper("coredns"), f"-conf={dns}"],
         # It needs the name of a node that exists: otherwise it waits half a minute for that node.
-        "kube-proxy-localhost": kube_proxy(layout, layout.nodes[0].name, binaries),
+        "kube-proxy-localhost": kube_proxy(layout, layout.nodes[0].name),
     }
     daemons.start(layout, programs, prefix=nsenter_command(layout.control_plane))
     daemons.wait_until(layout, "the API server answers", lambda: api_server_answers(layout))

@@ -14,6 +14,7 @@ from pathlib import Path
 import docker
 import docker.auth
 
+from local.cluster import binaries
 from local.cluster.node import PAUSE_IMAGE
 from local.layout import Layout
 from tools import etcd_programs, files
@@ -87,20 +88,20 @@ def _resemble_official_python(root: Path) -> None:
         (root / cache / "partial").mkdir(parents=True)
 
 
-def base_images(binaries: Path) -> list[BaseImage]:
-    """Return all images that the cluster, its add-ons and the Dockerfile would otherwise pull."""
-    etcd = etcd_programs.build()
+def pause_image() -> BaseImage:
+    """Return the image that the nodes would otherwise pull for every pod."""
+    instructions = "COPY pause /pause", "USER 65535:65535", 'ENTRYPOINT ["/pause"]'
+    return BaseImage(PAUSE_IMAGE, instructions, [binaries.helper("pause")])
+
+
+def base_images() -> list[BaseImage]:
+    """Return the images that the Dockerfile would otherwise pull."""
     python = build_python_root()
     return [
         BaseImage(
-            PAUSE_IMAGE,
-            ("COPY pause /pause", "USER 65535:65535", 'ENTRYPOINT ["/pause"]'),
-            [binaries / "pause"],
-        ),
-        BaseImage(
             dockerfile_image("ETCD_IMAGE"),
             (f"COPY {' '.join(etcd_programs.PROGRAMS)} /usr/local/bin/", 'ENTRYPOINT ["/usr/local/bin/etcd"]'),
-            [etcd / name for name in etcd_programs.PROGRAMS],
+            [binaries.etcd(name) for name in etcd_programs.PROGRAMS],
         ),
         BaseImage(
             dockerfile_image("PYTHON_IMAGE"),
@@ -108,6 +109,11 @@ def base_images(binaries: Path) -> list[BaseImage]:
             [python],
         ),
     ]
+
+
+def fill_build_cache() -> None:
+    """Build the Dockerfile's stages, so that a deployment finds their layers in the engine's cache."""
+    build("ha-counter/build-cache:latest", {"context": DOCKERFILE.parent, "dockerfile": DOCKERFILE})
 
 
 def provide(layout: Layout, images: list[BaseImage], progress: Callable[[str], None]) -> None:

@@ -12,6 +12,7 @@ from shlex import quote
 import yaml
 
 from ha_counter.nodes import ZONE
+from local.cluster import binaries
 from local.cluster.network import nsenter_command
 from local.layout import Layout, Node
 from local.machine import cgroups, daemons, host
@@ -21,28 +22,25 @@ PAUSE_IMAGE = "registry.k8s.io/pause:3.10"
 CNI_PROGRAMS = "/usr/lib/cni"
 
 
-def start(layout: Layout, node: Node, binaries: Path) -> None:
+def start(layout: Layout, node: Node) -> None:
     """Start the node, unless it runs."""
     pods = f"{layout.cgroup}/pods/{node.name}"
     cgroups.create(pods)
     programs: dict[str, list[object]] = {
         f"containerd-{node.name}": ["containerd", f"--config={_containerd_config(layout, node)}", "--log-level=warn"],
         f"kubelet-{node.name}": [
-            *("env", f"PATH={_program_folder(layout, node)}:{daemons.PATH}", binaries / "kubelet"),
+            *("env", f"PATH={_program_folder(layout, node)}:{daemons.PATH}", binaries.kubernetes("kubelet")),
             f"--config={_kubelet_config(layout, node, pods)}",
             f"--kubeconfig={layout.kubeconfig}",
             f"--hostname-override={node.name}",
             f"--node-ip={node.address}",
             f"--node-labels={ZONE}={node.zone}",
         ],
-        f"kube-proxy-{node.name}": kube_proxy(layout, node.name, binaries),
-        # Here, kube-router only enforces the NetworkPolicies. Without NODE_NAME, it would look for a node with this
-        # machine's name, and that may be another one.
+        f"kube-proxy-{node.name}": kube_proxy(layout, node.name),
         f"firewall-{node.name}": [
-            *("env", f"NODE_NAME={node.name}", binaries / "kube-router"),
+            *("env", f"NODE_NAME={node.name}", binaries.helper("firewall")),
             f"--kubeconfig={layout.kubeconfig}",
             f"--service-cluster-ip-range={layout.service_network}",
-            *("--run-router=false", "--run-service-proxy=false", "--health-port=0"),
         ],
     }
     daemons.start(
@@ -50,10 +48,10 @@ def start(layout: Layout, node: Node, binaries: Path) -> None:
     )
 
 
-def kube_proxy(layout: Layout, name: str, binaries: Path) -> list[object]:
+def kube_proxy(layout: Layout, name: str) -> list[object]:
     """Return the command that makes Services work in one network namespace."""
     return [
-        binaries / "kube-proxy",
+        binaries.kubernetes("kube-proxy"),
         f"--kubeconfig={layout.kubeconfig}",
         f"--cluster-cidr={layout.network}",
         f"--hostname-override={name}",

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from member.addresses import member_name
 from service import versions
-from tools import files, go_module
+from tools import commands, files
 from tools.errors import CommandError
 from tools.folders import cache_root
 from tools.ports import LOCALHOST, is_taken
@@ -86,7 +86,7 @@ def require_compatible_etcd(etcd: Path, folder: Path) -> None:
     """Raise CommandError if a newer etcd has used the data, because this one would fail to start with them."""
     file = folder / "etcd-version"
     min_version = file.read_text(encoding="utf-8") if file.exists() else ""
-    version = go_module.version(etcd, "--version")
+    version = commands.version(etcd, "--version")
     if version < versions.parse(min_version):
         raise CommandError(
             f"{etcd} is too old for the data in {folder}, which need etcd {min_version} or later: install that, or "

@@ -1,7 +1,6 @@
 """Kubernetes' control plane, with a new deployment of the program for each test."""
 
 import itertools
-import sys
 
 import pytest
 from kubernetes import client, config
@@ -15,7 +14,7 @@ from tests.control_plane.nodes import Nodes
 from tests.control_plane.stack import Stack
 from tests.quick_runs import quick_runs  # noqa: F401
 from tests.time_limit import skip_after
-from tools import go_module
+from tools import conda_forge, etcd_programs
 from tools.errors import safe_print
 from tools.waiting import wait_for
 
@@ -31,10 +30,11 @@ def pytest_runtest_setup():
 
 @pytest.fixture(scope="session")
 def programs():
-    """The folder with Kubernetes' programs. `make up` builds the same ones."""
-    if sys.platform != "linux":
-        pytest.skip("Kubernetes' control plane needs Linux")
-    return go_module.build(binaries.toolchain(), lambda state: safe_print(f"building Kubernetes: {state}"))
+    """The folder with Kubernetes' programs. `make up` uses the same ones, and the same etcd."""
+    if not conda_forge.runs_here():
+        pytest.skip("Kubernetes' programs are for Linux on x86-64")
+    etcd_programs.build()
+    return conda_forge.install(binaries.KUBERNETES, safe_print)
 
 
 @pytest.fixture(scope="module")

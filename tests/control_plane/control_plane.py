@@ -7,6 +7,7 @@ from pathlib import Path
 
 import yaml
 
+from local.cluster import binaries
 from tests.ports import unused_ports
 from tools.commands import run
 from tools.ports import answers_ok
@@ -36,7 +37,7 @@ _TOKEN = "administrator"
 
 
 @contextmanager
-def running(binaries: Path, folder: Path, stateful_set_controller: Path | None) -> Iterator[Path]:
+def running(kubernetes: Path, folder: Path, stateful_set_controller: Path | None) -> Iterator[Path]:
     """Run the control plane while the block runs, and yield its kubeconfig. The folder gets the logs and all data.
 
     `stateful_set_controller` replaces the built-in one. Raises CommandError if the API server does not answer.
@@ -51,10 +52,10 @@ def running(binaries: Path, folder: Path, stateful_set_controller: Path | None) 
     with ExitStack() as programs:
 
         def start(program: str | Path, *options: str) -> None:
-            programs.enter_context(_started(binaries / program, options, folder))
+            programs.enter_context(_started(kubernetes / program, options, folder))
 
         start(
-            "etcd",
+            binaries.etcd("etcd"),
             "--data-dir=etcd",
             "--unsafe-no-fsync",
             f"--listen-client-urls=http://127.0.0.1:{etcd}",

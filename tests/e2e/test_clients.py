@@ -58,7 +58,7 @@ def client(*tokens):
 def in_stranger(system, *command):
     """Return the command that runs a program in the pod `stranger`."""
     kubeconfig = f"--kubeconfig={system.layout.environment['KUBECONFIG']}"
-    return [str(binaries.folder() / "kubectl"), kubeconfig, "--namespace=default", "exec", "stranger", "--", *command]
+    return [str(binaries.kubernetes("kubectl")), kubeconfig, "--namespace=default", "exec", "stranger", "--", *command]
 
 
 def test_tokens_lock_out_strangers_and_removed_clients(system, stranger, checkout):

@@ -46,7 +46,7 @@ def test_kubernetes_accepts_rendered_manifests(system, tmp_path):
         # The live objects belong to another field manager.
         options = ["--server-side", "--force-conflicts", "--dry-run=server", "--validate=strict", "--filename=-"]
         completed = subprocess.run(
-            [binaries.folder() / "kubectl", "apply", *options],
+            [binaries.kubernetes("kubectl"), "apply", *options],
             env={**os.environ, **system.layout.environment},
             input=filled(text, certificate(system)),
             capture_output=True,

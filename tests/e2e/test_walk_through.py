@@ -128,7 +128,7 @@ def type_command(system, command):
     line = command.typed.replace("127.0.0.1", address).replace("localhost:5001", system.layout.registry)
     if line.startswith("make "):
         line = f"{line} CLUSTER={CLUSTER}"
-    programs = f'PATH="{binaries.folder()}:$PATH"'  # kubectl, for machines that have none
+    programs = f'PATH="{binaries.kubernetes("kubectl").parent}:$PATH"'  # for machines that have no kubectl
     output = run(
         ["bash", "-c", f"set -o pipefail; {programs}; {set_environment} && {line}"], NO_PROXY="*", no_proxy="*"
     )

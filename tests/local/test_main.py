@@ -28,8 +28,6 @@ def test_kubectl_gets_its_arguments_unchanged(command, monkeypatch, capsys):
     monkeypatch.setattr(cgroups, "process_ids", lambda _: running)
     execve = Mock(side_effect=SystemExit)  # execve never returns
     monkeypatch.setattr(os, "execve", execve)
-    binaries.folder().mkdir(parents=True)
-    (binaries.folder() / "kubectl").touch()
 
     words = ["kubectl", "exec", "etcd-0", "--", "sh", "-c", "--help"]
     assert command("--cluster", "kubectl", *words) == 1
@@ -42,7 +40,7 @@ def test_kubectl_gets_its_arguments_unchanged(command, monkeypatch, capsys):
     with pytest.raises(SystemExit):
         command("--cluster", "kubectl", *words)
     path, given, environment = execve.call_args.args
-    assert (path, given) == (binaries.folder() / "kubectl", words)
+    assert (path, given) == (binaries.kubernetes("kubectl"), words)
     assert (environment["KUBECONFIG"], environment["PATH"]) == (str(layout.kubeconfig), os.environ["PATH"])
 
 

@@ -12,28 +12,6 @@ from tests.command_fixtures import *  # noqa: F403
 from tests.real_programs.pulumi_project import PROGRAM, PROJECT_FILE, Project
 from tests.time_limit import skip_after
 from tools import conda_forge
-from tools.conda_forge import Build, Package
-
-PLATFORM = "linux-64"
-
-# This CLI is too old for our program, and has no providers. It is enough for stacks, states, passphrases and backends.
-PULUMI = (
-    Package(
-        "pulumi-core",
-        "3.125.0",
-        {PLATFORM: Build("ha8f183a_0", "37482b5b8b6b31e5f822fde7d46cad144c4f26160a06777fc77d4441c2cd433c")},
-    ),
-    Package(
-        "pulumi-sdk-python",
-        "3.125.0",
-        {PLATFORM: Build("ha8f183a_0", "7eb2ddff2c79a037aaa7d361311f50c5bb29c3e8bd1b2931f3aa8cf0fe72b552")},
-    ),
-)
-KIND = Package(
-    "kubernetes-kind",
-    "0.31.0",
-    {PLATFORM: Build("ha770c72_0", "141b8dc353e84caa5e2d5bcf7ab82f72b984c0f2cd71cb7ba153376843b9a914")},
-)
 
 
 def pytest_runtest_setup():
@@ -41,9 +19,9 @@ def pytest_runtest_setup():
 
 
 def _programs_of(*packages):
-    if conda_forge.this_platform() != PLATFORM:
-        pytest.skip(f"{packages[0].name} is only pinned for {PLATFORM}")
-    return conda_forge.install(packages, print) / "bin"
+    if not conda_forge.runs_here():
+        pytest.skip(f"{packages[0]} is for Linux on x86-64")
+    return conda_forge.install(packages, print)
 
 
 # Fixtures of the session run before a test gets a home of its own, so the programs stay in the user's cache.
@@ -51,14 +29,15 @@ def _programs_of(*packages):
 
 @pytest.fixture(scope="session")
 def kind_program():
-    return _programs_of(KIND) / "kind"
+    return _programs_of("kubernetes-kind") / "kind"
 
 
 @pytest.fixture(scope="session", params=["pinned", pytest.param("installed", marks=pytest.mark.long)])
 def pulumi_program(request):
     """Return the path of conda-forge's CLI, or of the one that the user has installed."""
     if request.param == "pinned":
-        return _programs_of(*PULUMI) / "pulumi"
+        # It is too old for our program, and has no providers, but enough for stacks, states, passphrases and backends.
+        return _programs_of("pulumi-core", "pulumi-sdk-python") / "pulumi"
     return Path(pulumi_cli.path() or pytest.skip("there is no `pulumi` on PATH; `make pulumi-cli` installs it"))
 
 

@@ -2,14 +2,13 @@
 
 import hashlib
 import io
+import json
 import os
-import platform
 import re
 import subprocess
 import sys
 import zipfile
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -17,7 +16,6 @@ import pytest
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.ports import unused_port
 from tools import conda_forge
-from tools.conda_forge import Build, Package
 from tools.errors import CommandError
 from tools.folders import cache_root
 
@@ -30,7 +28,8 @@ ROOT = Path(__file__).parents[2]
 
 
 @pytest.fixture
-def channel(monkeypatch):
+def channel(monkeypatch, tmp_path):
+    monkeypatch.setattr(conda_forge, "PINS", tmp_path / "pins.json")
     with FakeHttpServer() as server:
         monkeypatch.setattr(conda_forge, "CHANNEL", server.url)
         monkeypatch.setenv("no_proxy", "127.0.0.1")
@@ -39,10 +38,10 @@ def channel(monkeypatch):
 
 @pytest.fixture
 def publish(channel):
-    """Return a function that publishes a package. Like Go's, it has a program that prints a text, and a link to it."""
+    """Return a function that publishes and pins a package. Like Go's, it has a program, and a link to it."""
+    pins = {}
 
-    def publish(name, text="hello", conda_platform=None, path="libexec/{name}"):
-        conda_platform = conda_platform or conda_forge.this_platform()
+    def publish(name, text="hello", path="libexec/{name}"):
         script, files, content = f"#!/bin/sh\necho {text}\n".encode(), io.BytesIO(), io.BytesIO()
         with tarfile.open(fileobj=files, mode="w:zst") as archive:
             program, link = tarfile.TarInfo(path.format(name=name)), tarfile.TarInfo(f"bin/{name}")
@@ -52,8 +51,10 @@ def publish(channel):
             archive.addfile(link)
         with zipfile.ZipFile(content, "w") as archive:
             archive.writestr(f"pkg-{name}-1.0-h1_0.tar.zst", files.getvalue())
-        channel.answers[f"GET /{conda_platform}/{name}-1.0-h1_0.conda"] = Answer(content.getvalue())
-        return Package(name, "1.0", {conda_platform: Build("h1_0", hashlib.sha256(content.getvalue()).hexdigest())})
+        channel.answers[f"GET /{name}-1.0-h1_0.conda"] = Answer(content.getvalue())
+        pins[name] = {"version": "1.0", "build": "h1_0", "sha256": hashlib.sha256(content.getvalue()).hexdigest()}
+        conda_forge.PINS.write_text(json.dumps(pins))
+        return name
 
     return publish
 
@@ -75,10 +76,10 @@ def test_packages_are_installed_into_one_folder(publish):
 
     folder = conda_forge.install([publish("server", "serves"), publish("client", "asks")], reports.append)
 
-    assert [output_of(folder / "bin" / name) for name in ("server", "client")] == ["serves", "asks"]
-    assert cached_folders() == [folder]
-    assert sorted(path.name for path in folder.iterdir()) == ["bin", "libexec"]
-    assert "downloading client 1.0: 0 MB" in reports
+    assert [output_of(folder / name) for name in ("server", "client")] == ["serves", "asks"]
+    assert cached_folders() == [folder.parent]
+    assert sorted(path.name for path in folder.parent.iterdir()) == ["bin", "libexec"]
+    assert "downloading client-1.0-h1_0.conda: 0 MB" in reports
 
 
 def test_concurrent_commands_download_once(publish, channel):
@@ -94,19 +95,7 @@ def test_changed_pin_is_downloaded(publish):
     server = publish("server")
     install(server, publish("client", "old"))
 
-    assert output_of(install(server, publish("client", "new")) / "bin/client") == "new"
-
-
-def test_build_of_this_platform_is_chosen(publish, monkeypatch):
-    linux, mac = (publish("go", name, name) for name in ("linux-64", "osx-arm64"))
-    package = replace(linux, builds={**linux.builds, **mac.builds})
-    monkeypatch.setattr(platform, "system", lambda: "Darwin")
-    monkeypatch.setattr(platform, "machine", lambda: "arm64")
-    assert output_of(install(package) / "bin/go") == "osx-arm64"
-
-    monkeypatch.setattr(platform, "system", lambda: "FreeBSD")
-    with pytest.raises(CommandError, match=r"go 1\.0 is pinned for FreeBSD arm64, only for linux-64, osx-arm64"):
-        install(package)
+    assert output_of(install(server, publish("client", "new")) / "client") == "new"
 
 
 @pytest.mark.parametrize(
@@ -126,7 +115,7 @@ def test_failed_download_installs_nothing_and_can_be_repeated(publish, channel, 
         install(*packages)
 
     assert cached_folders() == []
-    assert output_of(install(*packages) / "bin/client") == "hello"
+    assert output_of(install(*packages) / "client") == "hello"
 
 
 def test_unreachable_channel_is_reported(publish, monkeypatch):
@@ -155,7 +144,7 @@ def test_standard_library_and_pip_are_enough(publish, channel, tmp_path):
             wheel.write(file.locate(), file)
     program = f"""
 from tools import conda_forge
-from tools.conda_forge import Build, Package
+conda_forge.PINS = conda_forge.Path({str(conda_forge.PINS)!r})
 conda_forge.CHANNEL = {channel.url!r}
 conda_forge.ZSTD_FROM_PYPI = "backports.zstd"
 conda_forge.install([{publish("go")!r}], print)

@@ -2,10 +2,11 @@ from dataclasses import replace
 
 import pytest
 
-from tools.commands import run
+from tools import go_compiler
+from tools.commands import find_installed, run
 from tools.errors import CommandError
 from tools.folders import cache_root
-from tools.go_module import MIN_GO_VERSION, GoModule, build, find_installed, programs_folder
+from tools.go_module import GoModule, build, programs_folder
 
 GO_MOD = "module example\n\nrequire example.org/thing v1.34.4\n"
 
@@ -49,7 +50,7 @@ def go(install):
             "version",
             "env GOHOSTOS GOHOSTARCH",
             "list -deps ./pause",
-            r"build -v -trimpath -buildvcs=false -ldflags=-s -w -o=\S+ ./pause",
+            r"build -v -trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-s -w -o=\S+ ./pause",
         ],
     )
 
@@ -80,7 +81,7 @@ def test_failed_build_leaves_no_folder(module, monkeypatch):
     assert list(cache_root().glob("programs-*")) == []
 
 
-@pytest.mark.skipif(find_installed("go", "version", MIN_GO_VERSION) is None, reason="there is no Go on PATH")
+@pytest.mark.skipif(find_installed("go", "version", go_compiler.MIN_VERSION) is None, reason="there is no Go on PATH")
 def test_settings_of_other_projects_are_ignored(module, monkeypatch, tmp_path):
     (module.source / "go.mod").write_text("module example\n")
     (module.source / "go.sum").write_text("")

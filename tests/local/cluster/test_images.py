@@ -8,7 +8,6 @@ import pytest
 
 from local.cluster import images
 from local.cluster.images import BaseImage, base_images, dockerfile_image, in_registry
-from tools import etcd_programs
 from tools.errors import CommandError
 from tools.folders import cache_root
 
@@ -29,11 +28,10 @@ def test_mirror_keeps_path_of_image(name, path):
 
 def test_all_base_images_are_built_locally(monkeypatch):
     """This checks the real Dockerfile. A cluster without internet access pulls no other images."""
-    monkeypatch.setattr(etcd_programs, "build", lambda: Path("etcd"))  # which takes minutes
     monkeypatch.setattr(images, "build_python_root", lambda: Path("python.tar"))
     text = images.DOCKERFILE.read_text()
     arguments = [line.split()[1].partition("=")[0] for line in text.splitlines() if line.startswith("ARG ")]
-    built = {image.name for image in base_images(Path("binaries"))}
+    built = {image.name for image in base_images()}
 
     assert {dockerfile_image(argument) for argument in arguments if argument.endswith("_IMAGE")} <= built
 

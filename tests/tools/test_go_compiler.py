@@ -1,0 +1,65 @@
+"""Go for machines that have none, or one that is too old."""
+
+import hashlib
+import io
+import platform
+import zipfile
+
+import pytest
+
+from tests.app.fake_http_server import Answer, FakeHttpServer
+from tools import conda_forge, go_compiler
+from tools.commands import run
+from tools.errors import CommandError
+
+
+@pytest.fixture
+def machine(install, monkeypatch):
+    """Return a function that sets this machine's system and processor. Its Go is too old."""
+    install("go", "echo go1.25", accepts=["version"])
+
+    def machine(system, processor):
+        monkeypatch.setattr(platform, "system", lambda: system)
+        monkeypatch.setattr(platform, "machine", lambda: processor)
+
+    return machine
+
+
+def test_pinned_go_is_new_enough():
+    pinned = conda_forge.pins()["go"].version
+    assert tuple(map(int, pinned.split("."))) >= go_compiler.MIN_VERSION
+    assert f"go{pinned.rpartition('.')[0]}." in go_compiler.RELEASE
+
+
+def test_linux_gets_go_from_conda_forge(machine):
+    machine("Linux", "x86_64")
+    downloaded = conda_forge.programs_folder(["go"])
+    downloaded.mkdir(parents=True)
+
+    assert go_compiler.find(print) == downloaded / "go"
+
+
+def test_mac_downloads_the_release_once(machine, monkeypatch):
+    machine("Darwin", "arm64")
+    release = io.BytesIO()
+    with zipfile.ZipFile(release, "w") as archive:
+        root = "golang.org/toolchain@v0.0.1-go1.26.8.darwin-arm64"
+        archive.writestr(f"{root}/bin/go", '#!/bin/sh\nexec "${0%/*}"/../pkg/tool/darwin_arm64/compile\n')
+        archive.writestr(f"{root}/pkg/tool/darwin_arm64/compile", '#!/bin/sh\ncat "${0%/*}"/../../../src/go.mod\n')
+        archive.writestr(f"{root}/src/_go.mod", "module std")
+    sha256 = hashlib.sha256(release.getvalue()).hexdigest()
+    monkeypatch.setitem(go_compiler.RELEASES, "Darwin arm64", ("darwin-arm64", sha256))
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+
+    with FakeHttpServer() as server:
+        server.answers["GET /darwin-arm64.zip"] = Answer(release.getvalue())
+        monkeypatch.setattr(go_compiler, "RELEASE", server.url + "/{platform}.zip")
+        assert [run([go_compiler.find(print)]) for _ in range(2)] == ["module std"] * 2
+        assert len(server.requests) == 1
+
+
+def test_other_machine_is_named(machine):
+    machine("FreeBSD", "amd64")
+
+    with pytest.raises(CommandError, match="no download of Go for FreeBSD amd64"):
+        go_compiler.find(print)

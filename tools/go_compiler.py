@@ -1,0 +1,76 @@
+"""Go itself: this machine's if it is new enough, or else one that is downloaded into the cache."""
+
+import os
+import platform
+import re
+import zipfile
+from collections.abc import Callable
+from pathlib import Path
+
+from tools import conda_forge, files, locks
+from tools.commands import find_installed, run
+from tools.downloads import download
+from tools.errors import CommandError
+from tools.folders import cache_root
+
+MIN_VERSION = (1, 26)
+
+# `make run` also works on machines that conda-forge's pins are not for. They get the Go project's own release, from
+# where Go downloads its toolchains (https://go.dev/doc/toolchain#download).
+RELEASE = "https://proxy.golang.org/golang.org/toolchain/@v/v0.0.1-go1.26.8.{platform}.zip"
+# Go's name of the platform and the release's SHA-256, by Python's names of the system and the processor.
+RELEASES = {
+    "Darwin arm64": ("darwin-arm64", "0aad5fb52b88498885290178adc0bcfe429bc63012621af9f83282eb640bd9c7"),
+    "Darwin x86_64": ("darwin-amd64", "fe99a2009e5bb51e06d7784f1a486478673512041c2671157bd382806e2aedcf"),
+    "Linux aarch64": ("linux-arm64", "02b36b6787b3ac767668f630e2998df45a3b1f9ffee08d1bf3ef6487cd658d99"),
+}
+
+# Go's variables that say where modules come from, and where Go keeps files.
+_KEPT_VARIABLES = re.compile(
+    "GO(AUTH|CACHE|ENV|INSECURE|MAXPROCS|MODCACHE|(NO)?PROXY|(NO)?SUMDB|PATH|PRIVATE|TMPDIR|VCS)"
+)
+
+
+def find(progress: Callable[[str], None]) -> Path:
+    """Return the path of `go`. Raises CommandError if it has to be downloaded, and that fails."""
+    if installed := find_installed("go", "version", MIN_VERSION):
+        return installed
+    return (conda_forge.install(["go"], progress) if conda_forge.runs_here() else _install_release(progress)) / "go"
+
+
+def environment(go: Path) -> dict[str, str]:
+    """Return an environment in which Go builds for this machine, whatever is set for other projects.
+
+    Variables are set, and not only removed, because Go would then take their values from `go env -w`.
+    """
+    variables = {
+        name: value
+        for name, value in os.environ.items()
+        if not name.startswith("GO") or _KEPT_VARIABLES.fullmatch(name)
+    }
+    variables |= {"CGO_ENABLED": "0", "GO111MODULE": "on", "GOTOOLCHAIN": "local", "GOWORK": "off"}
+    host = run([go, "env", "GOHOSTOS", "GOHOSTARCH"], env=variables).split()
+    return variables | dict(zip(("GOOS", "GOARCH"), host, strict=True))
+
+
+def _install_release(progress: Callable[[str], None]) -> Path:
+    """Return the folder with the programs of Go's own release. Downloads them if it doesn't exist."""
+    machine = f"{platform.system()} {platform.machine()}"
+    if machine not in RELEASES:
+        raise CommandError(f"there is no download of Go for {machine}")
+    go_platform, sha256 = RELEASES[machine]
+    target = cache_root() / f"go-{sha256[:12]}"
+    with locks.held(cache_root() / "go.lock"):
+        if not target.is_dir():
+            with files.staging_folder(target) as staging:
+                with zipfile.ZipFile(
+                    download(RELEASE.format(platform=go_platform), sha256, staging, progress)
+                ) as archive:
+                    archive.extractall(staging)
+                [root] = staging.glob("golang.org/toolchain@*")
+                # A module's archive can hold neither executable files nor a go.mod in a subfolder.
+                for program in [*root.glob("bin/*"), *root.glob("pkg/tool/*/*")]:
+                    program.chmod(0o755)
+                (root / "src/_go.mod").rename(root / "src/go.mod")
+                root.rename(target)
+    return target / "bin"
