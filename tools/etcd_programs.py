@@ -20,13 +20,18 @@ MODULE = Path(__file__).with_name("etcd")
 PROGRAMS = ("etcd", "etcdctl", "etcdutl")
 
 
+def _print_state(state: str) -> None:
+    safe_print(f"building etcd: {state}")
+
+
 def ensure_etcd() -> Path:
     """Return the path of etcd itself. If PATH has none that is new enough, build it: a minute on two cores.
 
     Raises CommandError with the ways to get etcd.
     """
+    server = GoModule("etcd-server", MODULE, ("go.etcd.io/etcd/server/v3",), links={"etcd": "server"})
     try:
-        return find_installed("etcd", "--version", MIN_VERSION) or build() / "etcd"
+        return find_installed("etcd", "--version", MIN_VERSION) or go_module.build(server, _print_state) / "etcd"
     except CommandError as error:
         raise CommandError(
             f"there is no etcd {versions.format_version(MIN_VERSION)} or later on PATH, and it can't be built: "
@@ -42,7 +47,7 @@ def module(source: Path = MODULE) -> GoModule:
     return GoModule("etcd-programs", source, packages, links={"etcd": "server"})
 
 
-def build(source: Path = MODULE, progress: Progress = lambda state: safe_print(f"building etcd: {state}")) -> Path:
+def build(source: Path = MODULE, progress: Progress = _print_state) -> Path:
     """Return the folder with the programs of `module(source)`. Builds them if they are not in the cache.
 
     Raises CommandError with the path of the log.

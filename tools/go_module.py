@@ -21,13 +21,15 @@ Progress = Callable[[str], None]
 class GoModule:
     """Programs of a module, named as for `go build`.
 
-    The name of their folder in the cache begins with `name`. `links` maps additional names to programs.
+    The name of their folder in the cache begins with `name`. `links` maps additional names to programs. `flags` are
+    for `go build`, besides FLAGS.
     """
 
     name: str
     source: Path
     programs: tuple[str, ...]
     links: Mapping[str, str] = field(default_factory=dict)
+    flags: tuple[str, ...] = ()
 
 
 def programs_folder(module: GoModule) -> Path:
@@ -64,7 +66,7 @@ def _compile(module: GoModule, target: Path, progress: Progress) -> None:
     with (
         log.open("w", encoding="utf-8") as log_file,
         subprocess.Popen(
-            [go, "build", "-v", *FLAGS, f"-o={target}/", *module.programs],
+            [go, "build", "-v", *FLAGS, *module.flags, f"-o={target}/", *module.programs],
             cwd=module.source,
             env=environment,
             stderr=subprocess.PIPE,

@@ -10,6 +10,8 @@ HELPERS = GoModule(
     "cluster-helpers",
     Path(__file__).parents[1] / "toolchain",
     programs=("./coredns", "./firewall", "./pause", "./provisioner"),
+    # Kubernetes' client is most of their code, and has little to do. Without inlining, it compiles a fifth faster.
+    flags=("-gcflags=k8s.io/...=-dwarf=false -l",),
 )
 
 
