@@ -20,7 +20,7 @@ def observe(url: str, identity: Identity | None, needed: str) -> BackupFacts | N
     try:
         overview = json.loads(web.call(f"{url}/snapshots?needed={quote(needed)}", _TIMEOUT, identity))
         snapshots = {
-            snapshot["name"]: DataVersion(snapshot["epoch"] * snapshot["is_state"], snapshot["revision"])
+            snapshot["name"]: DataVersion(snapshot["epoch"] if snapshot["is_state"] else 0, snapshot["revision"])
             for snapshot in overview["snapshots"]
         }
         journal_end = DataVersion(*overview["end"]) if overview["end"] else None

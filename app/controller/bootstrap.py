@@ -135,7 +135,7 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
         if recently_answered := situation.not_answering & facts.recently_answered:
             message = f"the next epoch waits for {pod_names(recently_answered)}, whose data may be newer"
             return Decision(Rule.RESTORE, message, record)
-    candidates = {member for member, member_facts in members.items() if member_facts.pod_uid}
+    candidates = {member for member, member_facts in members.items() if member_facts.has_volume}
     if situation.request is not None and situation.wish is Wish.MEMBER:
         candidates &= {situation.request.member}
     if not candidates:

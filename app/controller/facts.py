@@ -15,12 +15,16 @@ PREVIOUS_ETCD = (3, 6)
 class MemberFacts:
     """The facts about one member. If a member does not answer, there are none, unless it has no volume."""
 
-    pod_uid: str = ""  # "": it has no volume, as Kubernetes says, and so no data
-    is_waiting: bool = False  # whether its launcher waits for an order; if not, and it has a pod, etcd runs
+    pod_uid: str  # of the pod that answers
+    is_waiting: bool = False  # whether its launcher waits for an order; if not, and it has a volume, etcd runs
     data: DataVersion | None = None
     aside: DataVersion | None = None  # the data that it has put aside
     problem: str = ""  # why it can't carry out its last order, in its own words
     etcd_version: tuple[int, ...] = PREVIOUS_ETCD  # only known while it waits
+    has_volume: bool = True  # if not, it has no data, and no pod that answers
+
+
+WITHOUT_VOLUME = MemberFacts("", has_volume=False)
 
 
 @dataclass(frozen=True)

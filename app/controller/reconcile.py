@@ -92,7 +92,7 @@ def _step_for_listed(
         return Start()
     if member in facts.waiting:
         return Join(quorum.epoch, join_members) if join_members else None
-    if member_facts is not None and member_facts.pod_uid and not has_data:
+    if member_facts is not None and member_facts.has_volume and not has_data:
         return DeletePod(member, member_facts.pod_uid)  # the new pod will ask the controller for an order
     # etcd promotes a learner whose log has caught up, even if the learner has died since. A dead member that counts as
     # a voter could cost the quorum.
@@ -114,7 +114,7 @@ def _step_for_missing(
         return None if is_joining else Add(member)
     member_facts = facts.members.get(member)
     # A pod that has never started, for example because no node has room for it, stays. A new one would wait, too.
-    if member in facts.kubernetes.crashing or (member_facts is not None and member_facts.pod_uid):
+    if member in facts.kubernetes.crashing or (member_facts is not None and member_facts.has_volume):
         return DeletePod(member, facts.kubernetes.pod_uids[member])  # the new pod will ask the controller for an order
     return None
 

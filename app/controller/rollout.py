@@ -66,7 +66,7 @@ def _works(member: int, facts: Facts, starting: Collection[int]) -> bool:
     It does if its etcd runs, or if it has never failed and only waits for data.
     """
     member_facts = facts.members.get(member)
-    if member_facts is None or not member_facts.pod_uid:
+    if member_facts is None or not member_facts.has_volume:
         return False
     return not member_facts.is_waiting or not (member in starting or member in facts.kubernetes.last_failures)
 

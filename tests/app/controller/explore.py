@@ -1,4 +1,4 @@
-"""Test the controller's decision with random orders of events. Run `make model`, or
+"""Test the controller with random orders of events. Run `make model`, or
 
 PYTHONPATH=app:. python -m tests.app.controller.explore --schedules=100000 --seed=1
 """
@@ -11,7 +11,6 @@ from concurrent.futures import ProcessPoolExecutor
 
 from rich.progress import track
 
-from controller.decide import decide
 from tests.app.controller.simulation import Rules, ViolationError, run_schedule
 
 
@@ -20,7 +19,7 @@ def explore(seeds, rules=None):
     event_counts = Counter()
     for number, seed in enumerate(seeds, 1):
         try:
-            run_schedule(seed, rules or Rules(decide), event_counts)
+            run_schedule(seed, rules or Rules(), event_counts)
         except ViolationError as violation:
             return f"{violation} (seed {seed!r}, after {number} schedules)", event_counts
     return None, event_counts

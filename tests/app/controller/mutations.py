@@ -8,15 +8,16 @@ import sys
 from types import ModuleType
 from unittest.mock import patch
 
+import controller.controller
 import controller.decide
 from controller import bootstrap, maintenance, reconcile, rollout
 from controller.decide import decide
+from tests.app.controller import scripts
 from tests.app.controller.explore import explore
 from tests.app.controller.simulation import Rules
 
 # Rules that are flags of `simulation.Rules`.
 FLAGS = {
-    "members are observed after the record was read": "observes_after_reading",
     "the record is written by compare-and-set": "compares_when_writing",
     "etcd's list is changed only if it is still as observed": "compares_lists",
     "a data dir is activated only when it is complete": "builds_beside",
@@ -26,6 +27,16 @@ FLAGS = {
 
 # Rules that are in the source: the module, a part of its source, and what replaces this part.
 SOURCE_EDITS = {
+    "members are observed after the record was read": (
+        controller.controller,
+        "        decision = decide(",
+        "        record, config_map = self._kubernetes.read_record()\n        decision = decide(",
+    ),
+    "a controller acts only if it has written the record": (
+        controller.controller,
+        "return  # another controller or a person has written the record meanwhile",
+        "pass",
+    ),
     "members that don't answer may have data": (
         bootstrap,
         "len(self.without_data & self.record.voters)",
@@ -73,7 +84,7 @@ SOURCE_EDITS = {
     "a member whose data differ from the majority's is replaced": (reconcile, " or listed.id in quorum.corrupt", ""),
     "a pod that waits for a node is not deleted": (
         reconcile,
-        "(member_facts is not None and member_facts.pod_uid)",
+        "(member_facts is not None and member_facts.has_volume)",
         "member in facts.kubernetes.pod_uids",
     ),
     "members with wrong data are removed first": (reconcile, "listed.id not in quorum.corrupt, ", ""),
@@ -140,22 +151,26 @@ SOURCE_EDITS = {
     ),
 }
 
+SCRIPTS = {
+    "etcd's list is changed only if it is still as observed": scripts.late_change_of_the_list,
+    "a seed may begin its epoch until its pod is replaced": scripts.late_order_to_begin,
+}
+FOUND_AT_RANDOM = [rule for rule in [*FLAGS, *SOURCE_EDITS] if rule not in SCRIPTS]
 
 # The seeds of schedules that find the violations. If the simulation changes, other schedules do, and the tests need
 # minutes to find them. Then run this program, and copy its output.
 KNOWN_SCHEDULES = {
-    "members are observed after the record was read": "1 761",
+    "members are observed after the record was read": "1 145716",
     "the record is written by compare-and-set": "1 365",
-    "etcd's list is changed only if it is still as observed": "1 3557",
-    "a data dir is activated only when it is complete": "1 22",
+    "a controller acts only if it has written the record": "1 1352",
+    "a data dir is activated only when it is complete": "1 14",
     "members don't compare their data when they start": "1 68",
-    "a killed program does not mean damaged data": "1 1332",
+    "a killed program does not mean damaged data": "1 33125",
     "members that don't answer may have data": "1 11",
     "data of revision 0 don't count": "1 18631",
-    "data of an older epoch don't count": "1 526",
-    "a seed may begin its epoch until its pod is replaced": "1 8647",
+    "data of an older epoch don't count": "1 3993",
     "before a restore, a majority puts its data aside": "1 11",
-    "if half of the voters are left, one gives up its data": "1 107",
+    "if half of the voters are left, one gives up its data": "1 347",
     "without a record, an epoch begins only if nobody has data": "1 1938",
     "an epoch begins empty only if all members answer": "1 93",
     "the next epoch waits for backup": "2 840370",
@@ -173,9 +188,9 @@ KNOWN_SCHEDULES = {
     "an update that breaks members does not continue": "1 29",
     "a member without a pod may be the update's fault": "1 124",
     "a member that is about to start may still fail": "1 555",
-    "a member that has failed does not work": "1 2643",
+    "a member that has failed does not work": "1 7472",
     "an update continues while a member waits for data": "1 26",
-    "an updated member must serve": "1 546",
+    "an updated member must serve": "1 617",
     "an updated member must be ready": "1 3",
     "an update waits while members are added": "1 1655",
     "a member that the quorum needs is not updated": "1 733",
@@ -185,10 +200,10 @@ KNOWN_SCHEDULES = {
     "a member that serves is not down": "1 85",
     "during an election, no member counts as down": "1 34",
     "a member on a lost node may still serve": "1 59",
-    "a member that the quorum needs does not stop": "1 33",
+    "a member that the quorum needs does not stop": "1 69",
     "members that are stopping don't count for the quorum": "1 236",
-    "no member stops during an election": "1 37",
-    "a ready member may be healthy": "1 92",
+    "no member stops during an election": "1 114",
+    "a ready member may be healthy": "1 229",
     "a single member may stop": "1 0",
 }
 
@@ -196,7 +211,7 @@ KNOWN_SCHEDULES = {
 def rules_without(rule):
     """Return the rules without one of them."""
     if rule in FLAGS:
-        return Rules(decide, **{FLAGS[rule]: False})
+        return Rules(**{FLAGS[rule]: False})
     module, original, replacement = SOURCE_EDITS[rule]
     source = inspect.getsource(module)
     assert source.count(original) == 1, f"{module.__name__} does not contain the source of {rule!r} once"
@@ -204,14 +219,16 @@ def rules_without(rule):
     with patch.dict(sys.modules, {module.__name__: mutant}):  # dataclasses look up their module there
         exec(compile(source.replace(original, replacement), module.__file__, "exec"), mutant.__dict__)
     if module is maintenance:
-        return Rules(decide, mutant.Maintenance)
+        return Rules(maintenance=mutant.Maintenance)
+    if module is controller.controller:
+        return Rules(controller=mutant)
     name = module.__name__.rpartition(".")[2]
 
     def decide_without(*arguments):
         with patch.object(controller.decide, name, mutant if module is rollout else getattr(mutant, name)):
             return decide(*arguments)
 
-    return Rules(decide_without)
+    return Rules(decide=decide_without)
 
 
 def find_violation(rule):
@@ -225,7 +242,7 @@ def find_violation(rule):
 
 
 def main():
-    for rule in [*FLAGS, *SOURCE_EDITS]:
+    for rule in FOUND_AT_RANDOM:
         seed, violation = find_violation(rule)
         print(f'    "{rule}": "{seed}",  # {violation}', flush=True)
 

@@ -1,31 +1,42 @@
 """A simulation of members, etcd, Kubernetes and backup, with everything that can go wrong.
 
-The real `decide` runs in it. A controller may hang at any moment, and there may be two controllers.
+The real `Controller` runs in it. A controller may hang at any moment, and there may be two controllers.
 """
 
 import random
 from collections import Counter
+from contextlib import closing
 from copy import copy
 from dataclasses import replace
 from itertools import count
-from types import SimpleNamespace
 from typing import NamedTuple
 
+from controller import controller
 from controller.cluster_id import cluster_id
+from controller.decide import decide
 from controller.decision import DeleteClaim, DeletePod, Promote, Remove, Scale
-from controller.facts import BackupFacts, Claim, Facts, KubernetesFacts, ListedMember, MemberFacts, QuorumFacts, Rollout
+from controller.facts import BackupFacts, Claim, KubernetesFacts, ListedMember, QuorumFacts, Rollout
 from controller.maintenance import Maintenance
 from controller.record import ManualRequest, Record, Wish
 from controller.rollout import GRACE_SECONDS
 from etcd.status import Status
-from member.messages import ASIDE_DATA, OWN_DATA, UNKNOWN_REVISION, Begin, DataVersion, Join, SetAside, Start, Wait
+from member.messages import (
+    ASIDE_DATA,
+    OWN_DATA,
+    UNKNOWN_REVISION,
+    Begin,
+    DataVersion,
+    Join,
+    Report,
+    SetAside,
+    Start,
+    Wait,
+)
+from tests.app.controller.controller_process import ControllerProcess, following
 from tests.app.controller.simulated_etcd import Cluster, DataDir
 
 SNAPSHOT = "a snapshot"
 MAX_MEMBERS = 5
-
-# The next epoch waits for so many passes of the controller for a member that has stopped answering.
-MAX_PASSES_WITHOUT_ANSWER = 5
 
 # What may be wrong with a revision of the members' pods.
 NO_ANSWER, ETCD_FAILS, POD_REJECTED = FLAWS = ("its members don't answer", "its etcd fails", "its pods are rejected")
@@ -38,9 +49,9 @@ class ViolationError(Exception):
 class Rules(NamedTuple):
     """The rules that controllers and launchers follow. A flag that is False leaves one of them out."""
 
-    decide: object
+    controller: object = controller
+    decide: object = decide
     maintenance: object = Maintenance
-    observes_after_reading: bool = True
     compares_when_writing: bool = True
     compares_lists: bool = True
     builds_beside: bool = True
@@ -48,57 +59,17 @@ class Rules(NamedTuple):
     forgives_kills: bool = True
 
 
-def run_controller(world):
-    """Run the controller's passes. At each `yield`, it may hang."""
-    members = SimpleNamespace(has_tls=False, client_of=lambda _: world)
-    last_answers, maintenance = {}, world.rules.maintenance(members, None)
-    for pass_number in count(1):
-        facts = world.observe() if not world.rules.observes_after_reading else None
-        yield
-        record, version = world.record, world.version
-        yield
-        facts = facts or world.observe()
-        last_answers |= dict.fromkeys(facts.members, pass_number)
-        recently_answered = {
-            member
-            for member in range(MAX_MEMBERS)
-            if pass_number - last_answers.get(member, 0) < MAX_PASSES_WITHOUT_ANSWER
-        } - facts.members.keys()
-        facts = replace(facts, recently_answered=frozenset(recently_answered))
-        processes = {number: member.process for number, member in enumerate(world.members)}
-        decision = world.rules.decide(record, facts, str(next(world.numbers)))
-        if world.rules.observes_after_reading:  # otherwise, the facts are outdated
-            world.check_update(decision, facts)
-            world.check_stops(decision, facts)
-        yield
-        has_changes = decision.record != record or decision.has_effects
-        if has_changes and not world.write(decision.record, version if world.rules.compares_when_writing else None):
-            continue
-        is_changed = False
-        for change in decision.changes:
-            yield
-            is_changed |= world.change_membership(change, facts.quorum)
-        for action in decision.actions:
-            yield
-            world.act(action)
-        waiting = [
-            number
-            for number, member_facts in facts.members.items()
-            if member_facts.is_waiting and number not in decision.orders
-        ]
-        for number, order in [*decision.orders.items(), *((number, Wait("")) for number in waiting)]:
-            if not isinstance(order, Wait):
-                yield
-            member = world.members[number]
-            if is_changed and isinstance(order, Join):
-                continue
-            if member.can_answer() and member.process == processes[number]:
-                member.execute(order)
-                if isinstance(order, SetAside) and member.aside_dir and not member.data_dir:
-                    member.aside_dir.is_discarded = decision.record.open_request is not None
-        for number in decision.allowed_to_stop:
-            world.members[number].may_stop |= world.members[number].pod == facts.kubernetes.pod_uids[number]
-        maintenance.run(SimpleNamespace(quorum=facts.quorum, leader=0))
+class Observation(NamedTuple):
+    """The answers that a controller gets from everything it can reach. The mappings are by member."""
+
+    kubernetes: KubernetesFacts
+    quorum: QuorumFacts | None
+    backup: BackupFacts | None
+    cluster_ids: dict
+    statuses: dict
+    reports: dict
+    stopping_pods: dict
+    processes: dict  # tell a launcher from the next one in the same pod
 
 
 class Member:
@@ -154,10 +125,8 @@ class Member:
     def asks_to_stop(self):
         return self.is_terminating and self.can_answer() and not self.may_stop
 
-    def facts(self, epochs):
-        if self.is_running:
-            return MemberFacts(self.pod, data=DataVersion(epochs.get(self.data_dir.cluster.id, 0)))
-        return MemberFacts(self.pod, True, *map(self.data_version, (self.data_dir, self.aside_dir)))
+    def report(self):
+        return Report(self.number, self.pod, *map(self.data_version, (self.data_dir, self.aside_dir)))
 
     def data_version(self, data_dir):
         """Return the version that the launcher reports for a data dir."""
@@ -232,7 +201,8 @@ class World:
         self.revision, self.flaws = 1, {}  # of the StatefulSet; the flaws by revision
         self.scale_count = 0
         self.corrupt_member = None  # the only member with wrong data, if no other has lost data since
-        self.controllers = [run_controller(self), run_controller(self)]
+        self.all_controllers = []  # also those that hang permanently
+        self.controllers = [self.new_controller(), self.new_controller()]
         self.second_controller_share = rng.choice([0, 0.05, 0.5])  # of the passes
         self.miss_rate = rng.choice([0, 0, 0.2])
         self.members = [Member(self, number) for number in range(MAX_MEMBERS)]
@@ -240,6 +210,15 @@ class World:
             self.create_cluster(Begin(1, "first", "", 0, 0), self.members[: self.members_wanted])
             voters = frozenset(range(self.members_wanted))
             self.record = Record(1, self.clusters[-1].id, voters, size=self.members_wanted)
+
+    def new_controller(self):
+        self.all_controllers.append(ControllerProcess(self))
+        return self.all_controllers[-1]
+
+    def close(self):
+        """End the controllers. Otherwise, Python never frees their greenlets and the world that they refer to."""
+        for process in self.all_controllers:
+            process.throw()
 
     def create_cluster(self, order, members, source=None):
         """Begin a new cluster with these members."""
@@ -255,7 +234,7 @@ class World:
     # Called by the controller
 
     def observe(self):
-        """Return the facts that a controller gets from everything it can reach."""
+        """Return what a controller would observe now."""
         quorum, statuses = None, {}
         for cluster, leader, data_dirs in self.quorums():
             healthy = {data_dir.member_id for data_dir in data_dirs}
@@ -269,14 +248,11 @@ class World:
                     cluster.epoch, cluster.id, listed_members, leader.member_id, frozenset(cluster.alarms)
                 )
                 statuses = {each.member: Status(each.id, cluster.id, leader.member_id, 0) for each in current_list}
-        epochs = {self.record.cluster_id: self.record.epoch} | ({quorum.cluster_id: quorum.epoch} if quorum else {})
-        members = {}
-        for member in self.members:
-            has_no_volume = not (member.has_claim and member.is_scheduled)
-            if has_no_volume and member.number in {*range(self.members_wanted), *self.record.voters}:
-                members[member.number] = MemberFacts()
-            elif member.can_answer() and not member.preparing and self.rng.random() >= self.miss_rate:
-                members[member.number] = member.facts(epochs)
+        answering = [
+            member
+            for member in self.members
+            if member.can_answer() and not member.preparing and self.rng.random() >= self.miss_rate
+        ]
         kubernetes = KubernetesFacts(
             self.members_wanted,
             self.replicas,
@@ -295,14 +271,15 @@ class World:
             rollout=self.rollout_facts(),
             last_failures={member.number: ("Error", "") for member in self.members if member.has_failed},
         )
-        asking = frozenset(member.number for member in self.members if member.asks_to_stop())
-        return Facts(
-            members,
+        return Observation(
             kubernetes,
             quorum,
             self.backup_facts() if self.is_backup_answering else None,
-            asking_to_stop=asking,
+            cluster_ids={member.number: member.data_dir.cluster.id for member in answering if member.is_running},
             statuses=statuses,
+            reports={member.number: member.report() for member in answering if not member.is_running},
+            stopping_pods={member.number: member.pod for member in self.members if member.asks_to_stop()},
+            processes={member.number: member.process for member in self.members},
         )
 
     def rollout_facts(self):
@@ -573,7 +550,7 @@ class World:
             self.corrupt_member = None
         if event == "controller pass":
             is_any = self.rng.random() < self.second_controller_share
-            next(self.rng.choice(self.controllers) if is_any else self.controllers[0])
+            (self.rng.choice(self.controllers) if is_any else self.controllers[0]).switch()
             self.check()
         else:
             EVENTS[event](self, self.rng.choice(self.members))
@@ -723,7 +700,7 @@ def _change_size(world, _):
 
 
 def _new_controller(world, _):
-    world.controllers = [run_controller(world), *world.controllers[: world.rng.choice([0, 1, 2])]]
+    world.controllers = [world.new_controller(), *world.controllers[: world.rng.choice([0, 1, 2])]]
 
 
 def _toggle_backup(world, _):
@@ -798,11 +775,20 @@ HELP_STEPS = ("no help", "nodes replaced", "a restore", "an empty restore")
 def run_schedule(seed, rules, event_counts=None):
     """Run random events, then have the cluster recover. Raises ViolationError."""
     rng, event_counts = random.Random(seed), Counter() if event_counts is None else event_counts
-    world, fault_rate = World(rng, event_counts, rules), rng.choice([0.1, 0.3, 1])
+    with following(rules), closing(World(rng, event_counts, rules)) as world:
+        _run_events(world, rng)
+        _recover(world, event_counts)
+
+
+def _run_events(world, rng):
+    fault_rate = rng.choice([0.1, 0.3, 1])
     event_rates = RATES | {fault: rate * fault_rate for fault, rate in FAULTS.items() if rng.random() < 0.4}
     for event in rng.choices(list(event_rates), list(event_rates.values()), k=rng.choice([100, 300])):
         world.run_event(event)
-    world.controllers, world.is_backup_answering, world.miss_rate = [run_controller(world)], True, 0
+
+
+def _recover(world, event_counts):
+    world.controllers, world.is_backup_answering, world.miss_rate = [world.new_controller()], True, 0
     for member in world.members:
         member.network_side = 0
         member.is_reachable = member.is_scheduled = member.is_passing_probes = member.has_kubelet_contact = True
@@ -823,7 +809,7 @@ def run_schedule(seed, rules, event_counts=None):
                 break
             world.request_epoch(Wish.EMPTY)
         for steps in range(400):
-            next(world.controllers[0])
+            world.controllers[0].switch()
             if steps % 5 == 4:
                 world.advance()
                 if world.is_settled():

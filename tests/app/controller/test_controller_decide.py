@@ -10,6 +10,7 @@ from controller.decide import decide
 from controller.decision import Add, DeleteClaim, DeletePod, Downgrade, Promote, Remove, Scale
 from controller.facts import (
     PREVIOUS_ETCD,
+    WITHOUT_VOLUME,
     BackupFacts,
     Claim,
     Facts,
@@ -52,7 +53,7 @@ def test_healthy_cluster_needs_no_change():
 
 @pytest.mark.parametrize(
     "member_facts",
-    [waiting(1), waiting(1, DataVersion(3)), MemberFacts()],
+    [waiting(1), waiting(1, DataVersion(3)), WITHOUT_VOLUME],
     ids=["no data", "data of an older epoch", "no volume"],
 )
 def test_member_without_data_is_replaced(member_facts):
@@ -159,7 +160,7 @@ def test_update_replaces_the_leader_last(outdated, member):
         (waiting(0), {}, True),
         (waiting(0, DataVersion(4)), {}, False),
         (waiting(0), {0: ("Error", "now")}, False),
-        (MemberFacts(), {}, False),
+        (WITHOUT_VOLUME, {}, False),
     ],
     ids=["runs", "waits for data", "is about to start", "has failed", "is pending"],
 )

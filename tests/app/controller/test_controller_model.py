@@ -1,9 +1,11 @@
-"""The controller's decision with random orders of events. `make model` runs many more of them."""
+"""The controller with random orders of events. `make model` runs many more of them."""
 
 import pytest
 
 from tests.app.controller.explore import explore
-from tests.app.controller.mutations import FLAGS, SOURCE_EDITS, find_violation
+from tests.app.controller.mutations import FOUND_AT_RANDOM, SCRIPTS, find_violation, rules_without
+from tests.app.controller.scripts import run_script
+from tests.app.controller.simulation import Rules, ViolationError
 
 
 def test_no_schedule_violates_an_invariant():
@@ -12,8 +14,15 @@ def test_no_schedule_violates_an_invariant():
     assert event_counts["recovered with no help"] > 100
 
 
-@pytest.mark.parametrize("rule", [*FLAGS, *SOURCE_EDITS])
+@pytest.mark.parametrize("rule", FOUND_AT_RANDOM)
 def test_leaving_out_any_rule_breaks_an_invariant(rule):
     """This takes minutes if the simulation has changed, so that the known schedules don't find violations any more."""
     schedule, _ = find_violation(rule)
     assert schedule is not None
+
+
+@pytest.mark.parametrize("rule", SCRIPTS)
+def test_rare_order_of_events_needs_its_rule(rule):
+    run_script(SCRIPTS[rule], Rules())
+    with pytest.raises(ViolationError):
+        run_script(SCRIPTS[rule], rules_without(rule))

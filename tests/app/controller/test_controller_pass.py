@@ -137,7 +137,7 @@ def test_next_epoch_waits_for_recently_answering_member(cluster, monkeypatch):
     cluster.cluster_ids = {}
     controller.reconcile_once()
     assert waiting_members.orders == {}, "the data of etcd-2 may be newer than backup's"
-    monkeypatch.setattr("controller.controller._MEMBER_TIMEOUT", 0)
+    monkeypatch.setattr("controller.observation.MEMBER_TIMEOUT", 0)
     controller.reconcile_once()
     assert waiting_members.orders[0].source == "old", "etcd-2 has not answered for too long"
 

@@ -1,0 +1,113 @@
+"""The observation that precedes each decision: it asks Kubernetes, the members and backup, and collects the facts."""
+
+from collections.abc import Callable, Collection, Mapping
+
+from controller.facts import (
+    PREVIOUS_ETCD,
+    WITHOUT_VOLUME,
+    BackupFacts,
+    Facts,
+    KubernetesFacts,
+    MemberFacts,
+    QuorumFacts,
+)
+from controller.kubernetes_api import KubernetesApi
+from controller.members import Members
+from controller.record import Record
+from member.addresses import MAX_MEMBERS
+from member.messages import DataVersion, Report
+
+# Seconds for which the next epoch waits for a member that has stopped answering. The member may only be restarting, or
+# looking up how new its data are.
+MEMBER_TIMEOUT = 60.0
+
+# Gets the name of a snapshot that backup must keep, or "". Returns None if backup does not answer.
+ObserveBackup = Callable[[str], BackupFacts | None]
+
+
+class Observer:
+    """Collects facts, and remembers when each member last answered."""
+
+    def __init__(
+        self, kubernetes: KubernetesApi, members: Members, observe_backup: ObserveBackup, clock: Callable[[], float]
+    ) -> None:
+        self._kubernetes = kubernetes
+        self._members = members
+        self._observe_backup = observe_backup
+        self._clock = clock
+        self._last_answers = dict.fromkeys(range(MAX_MEMBERS), clock())
+
+    def observe(self, record: Record, reports: Mapping[int, Report], stopping_pods: Mapping[int, str]) -> Facts:
+        """Return the facts. Raises UnavailableError.
+
+        `reports` are those of the members that wait for an order, and `stopping_pods` the UIDs of the pods that ask
+        whether they may stop.
+        """
+        kubernetes = self._kubernetes.observe(record.size or MAX_MEMBERS)
+        cluster_ids, statuses, quorum = self._members.observe(kubernetes.pod_uids)
+        # Of a member's facts, the later ones take precedence.
+        members = (
+            _members_without_volume(record, kubernetes)
+            | _waiting_members(reports, kubernetes)
+            | _running_members(cluster_ids, record, quorum, kubernetes)
+        )
+        return Facts(
+            members=dict(sorted(members.items())),
+            kubernetes=kubernetes,
+            quorum=quorum,
+            backup=self._backup_facts(record, quorum),
+            recently_answered=self._recently_answered(members.keys()),
+            asking_to_stop=frozenset(
+                member for member, uid in stopping_pods.items() if kubernetes.pod_uids.get(member) == uid
+            ),
+            has_tls=self._members.has_tls,
+            statuses=statuses,
+        )
+
+    def _backup_facts(self, record: Record, quorum: QuorumFacts | None) -> BackupFacts | None:
+        """Ask backup if a snapshot may be needed. While a quorum answers, only a manual request needs one."""
+        if record.open_request is not None:
+            return self._observe_backup(record.open_request.snapshot)
+        return self._observe_backup("") if quorum is None else None
+
+    def _recently_answered(self, answering: Collection[int]) -> frozenset[int]:
+        """Note which members answer now, and return the others that did within MEMBER_TIMEOUT."""
+        now = self._clock()
+        self._last_answers |= dict.fromkeys(answering, now)
+        recent = frozenset(member for member, time in self._last_answers.items() if now - time < MEMBER_TIMEOUT)
+        return recent.difference(answering)
+
+
+def _members_without_volume(record: Record, kubernetes: KubernetesFacts) -> dict[int, MemberFacts]:
+    """Return the members that have no data, as Kubernetes shows even if they don't answer."""
+    with_volume = {member for member, claim in kubernetes.claims.items() if claim.has_volume}
+    expected = {*range(kubernetes.members_wanted), *record.voters, *kubernetes.pod_uids}
+    return dict.fromkeys(expected - with_volume, WITHOUT_VOLUME)
+
+
+def _waiting_members(reports: Mapping[int, Report], kubernetes: KubernetesFacts) -> dict[int, MemberFacts]:
+    """Return the members whose launchers wait for an order. Reports of pods that were replaced are ignored."""
+    return {
+        member: MemberFacts(
+            report.pod,
+            is_waiting=True,
+            data=report.data,
+            aside=report.aside,
+            problem=report.trouble,
+            etcd_version=report.etcd or PREVIOUS_ETCD,
+        )
+        for member, report in reports.items()
+        if report.pod == kubernetes.pod_uids.get(member)
+    }
+
+
+def _running_members(
+    cluster_ids: Mapping[int, int], record: Record, quorum: QuorumFacts | None, kubernetes: KubernetesFacts
+) -> dict[int, MemberFacts]:
+    """Return the members whose etcd runs. Data of an unknown cluster count as those of epoch 0, the oldest."""
+    epochs = {record.cluster_id: record.epoch} | ({quorum.cluster_id: quorum.epoch} if quorum else {})
+    return {
+        member: MemberFacts(pod_uid, data=DataVersion(epochs.get(cluster_ids[member], 0)))
+        for member, pod_uid in kubernetes.pod_uids.items()
+        if member in cluster_ids
+    }

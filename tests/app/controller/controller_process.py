@@ -1,0 +1,120 @@
+"""The real `Controller` in a simulated world. It runs in a greenlet, which stops before each call with an effect."""
+
+from contextlib import contextmanager
+from types import SimpleNamespace
+from unittest.mock import patch
+
+from greenlet import getcurrent, greenlet
+
+from controller.observation import MEMBER_TIMEOUT
+from member.messages import SetAside, Wait
+
+# The next epoch waits for a member that has stopped answering for five passes of the controller.
+SECONDS_PER_PASS = MEMBER_TIMEOUT / 5
+
+
+@contextmanager
+def following(rules):
+    """Have all controllers decide and maintain etcd by these rules, and log nothing."""
+
+    def decide(record, facts, token):
+        return getcurrent().note_decision(rules.decide(record, facts, token), facts)
+
+    with (
+        patch.multiple(rules.controller, decide=decide, Maintenance=rules.maintenance),
+        patch.object(rules.controller._log, "disabled", True),
+    ):
+        yield
+
+
+class ControllerProcess(greenlet):
+    """One controller, and its calls to Kubernetes, etcd, backup and the members. `switch` lets it continue."""
+
+    def __init__(self, world):
+        super().__init__()
+        self.world, self.time = world, 0.0
+        # The whole world is observed at once, when the controller first asks for reports. `None` until then.
+        self.observation, self.is_observation_current = None, False
+        self.decision = None
+        kubernetes = SimpleNamespace(
+            read_record=self.read_record,
+            write_record=self.write_record,
+            observe=lambda _: self.observation.kubernetes,
+            act=self.act,
+        )
+        members = SimpleNamespace(
+            has_tls=False,
+            observe=lambda _: (self.observation.cluster_ids, self.observation.statuses, self.observation.quorum),
+            change_membership=self.change_membership,
+            client_of=lambda _: world,
+        )
+        metrics = SimpleNamespace(update=lambda *_: None)
+        self.controller = world.rules.controller.Controller(
+            "controller", kubernetes, members, lambda _: self.observation.backup, self, metrics, lambda: self.time
+        )
+
+    def run(self):
+        while True:
+            self.time += SECONDS_PER_PASS
+            self.observation = None
+            self.controller.reconcile_once()
+
+    def hang(self):
+        """Let other things happen."""
+        self.is_observation_current = False
+        self.parent.switch()
+
+    def note_decision(self, decision, facts):
+        self.decision = decision
+        if self.is_observation_current:
+            self.world.check_update(decision, facts)
+            self.world.check_stops(decision, facts)
+        self.hang()
+        return decision
+
+    # Kubernetes and etcd
+
+    def read_record(self):
+        self.hang()
+        return self.world.record, self.world.version
+
+    def write_record(self, record, version, _writer):
+        return self.world.write(record, version if self.world.rules.compares_when_writing else None)
+
+    def act(self, action):
+        self.hang()
+        self.world.act(action)
+
+    def change_membership(self, change, facts):
+        self.hang()
+        return self.world.change_membership(change, facts.quorum)
+
+    # The members that wait for the controller
+
+    def reports(self):
+        if self.observation is None:
+            self.hang()
+            self.observation, self.is_observation_current = self.world.observe(), True
+        return self.observation.reports  # also later, because a question stays open for a while after its launcher dies
+
+    def is_waiting(self, number):
+        """Return whether the launcher that was observed still waits for its answer."""
+        member = self.world.members[number]
+        return member.can_answer() and member.process == self.observation.processes[number]
+
+    def answer(self, reports, orders, reason):
+        for number, order in (orders | {each: Wait(reason) for each in reports if each not in orders}).items():
+            if not isinstance(order, Wait):
+                self.hang()
+            member = self.world.members[number]
+            if self.is_waiting(number):
+                member.execute(order)
+                if isinstance(order, SetAside) and member.aside_dir and not member.data_dir:
+                    member.aside_dir.is_discarded = self.decision.record.open_request is not None
+
+    def asking_to_stop(self):
+        return self.observation.stopping_pods
+
+    def allow_to_stop(self, pod_uids):
+        for number, pod_uid in pod_uids.items():
+            self.world.members[number].may_stop |= self.world.members[number].pod == pod_uid

@@ -1,0 +1,51 @@
+"""Orders of events with two controllers that random schedules hit too rarely. Each raises ViolationError, or ends."""
+
+import random
+from collections import Counter
+from contextlib import closing
+
+from controller.record import Wish
+from tests.app.controller.controller_process import following
+from tests.app.controller.simulation import World
+
+
+def run_script(script, rules):
+    """Run a script, beginning with five healthy members, and then let both controllers work."""
+    with following(rules), closing(World(random.Random(0), Counter(), rules)) as world:
+        assert (world.members_wanted, world.miss_rate, world.is_settled()) == (5, 0, True)
+        script(world, *world.controllers)
+        for _ in range(100):
+            for process in world.controllers:
+                process.switch()
+            world.advance()
+            world.check()
+
+
+def _run_until(process, is_done):
+    for _ in range(100):
+        if is_done():
+            return
+        process.switch()
+    raise AssertionError("the controller does not do what the script expects")
+
+
+def late_change_of_the_list(world, late, other):
+    """Each controller removes a member. Two of the three that would remain miss a restore, but would be a quorum."""
+    world.members_wanted = 1
+    _run_until(late, lambda: world.version == 1)
+    _run_until(other, lambda: len(world.clusters[0].voters()) == 4)
+    decision = late.decision
+    world.request_epoch(Wish.CONTINUE)
+    world.members[0].is_reachable = world.members[4].is_reachable = False
+    _run_until(late, lambda: late.decision is not decision)
+
+
+def late_order_to_begin(world, late, other):
+    """All data are lost. A controller hangs before it delivers its order, and the other one would choose etcd-0."""
+    for member in world.members:
+        member.lose_volume()
+    world.members[0].is_scheduled = False
+    _run_until(late, lambda: world.record.epoch == 2)
+    world.members[0].is_scheduled = True
+    _run_until(other, lambda: other.decision and other.decision.has_effects)
+    _run_until(other, lambda version=world.version: world.version > version)
