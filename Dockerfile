@@ -62,8 +62,8 @@ RUN apt-get update \
     && rm -rf /var/lib/apt/lists/*
 COPY --from=etcd-binaries /usr/local/bin/etcd /usr/local/bin/etcdctl /usr/local/bin/etcdutl /usr/local/bin/
 # What a member needs of it, which is all in the standard library.
-COPY --chown=65532:65532 app/service/__init__.py app/service/environment.py app/service/files.py app/service/tls.py \
-    app/service/versions.py app/service/web.py ./service/
+COPY --chown=65532:65532 app/service/__init__.py app/service/environment.py app/service/epochs.py \
+    app/service/files.py app/service/tls.py app/service/versions.py app/service/web.py ./service/
 COPY --chown=65532:65532 app/member ./member
 RUN ["python", "-c", "import member.__main__, member.pre_stop"]
 USER 65532:65532

@@ -6,9 +6,9 @@ from datetime import UTC, datetime
 from aetcd.rpc import RangeRequest, RequestOp, TxnRequest
 
 from etcd import keys
-from etcd.epochs import parse_epoch
 from etcd.member import MemberClient
 from etcd.operations import prefix_request
+from service.epochs import FIRST_EPOCH
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ def read_count(etcd: MemberClient, revision: int = 0) -> CountAtRevision:
     response = etcd.transact(TxnRequest(success=[RequestOp(request_range=each) for each in ranges]))
     epoch, total, shards = ([pair.value for pair in part.response_range.kvs] for part in response.responses)
     return CountAtRevision(
-        parse_epoch(epoch[0]).number if epoch else keys.FIRST_EPOCH,
+        keys.epoch_in(epoch[0]).number if epoch else FIRST_EPOCH,
         int(response.header.cluster_id),
         revision or int(response.header.revision),
         # An invalid total counts as 0, so that it does not prevent the backup of all other data.

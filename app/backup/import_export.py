@@ -16,6 +16,7 @@ from member import command
 from member.command import FirstMember
 from member.seeding import migrate_format_1
 from member.standalone_etcd import BadDataError, StandaloneEtcd, revision_of, run, run_standalone
+from service.epochs import FIRST_EPOCH, parse_epoch
 from service.tls import Identity
 
 
@@ -52,8 +53,12 @@ def _run_on_copy(snapshot: Path, scratch: Path, identity: Identity | None) -> It
 
 
 def _read_content(etcd: StandaloneEtcd, revision: int) -> CountAtRevision:
-    [epoch, *_] = etcd.read("epoch").decode().split() or ["1"]
-    if not epoch.isdecimal():
-        raise BadDataError(f"it has no data of ha-counter: its key `epoch` is {epoch!r}")
+    stored = etcd.read("epoch").strip()
+    try:
+        epoch = parse_epoch(stored).number if stored else FIRST_EPOCH
+    except ValueError:
+        raise BadDataError(
+            f"it has no data of ha-counter: its key `epoch` is {stored.decode(errors='replace')!r}"
+        ) from None
     count = keys.parse_total(etcd.read("n/")) or 0  # 0 if it is invalid, as in `read_count`
-    return CountAtRevision(int(epoch), 0, revision, count, datetime.now(UTC))
+    return CountAtRevision(epoch, 0, revision, count, datetime.now(UTC))

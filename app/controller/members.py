@@ -22,9 +22,6 @@ _log = logging.getLogger(__name__)
 # Seconds. Members that wait for an order wait for these calls, too.
 _TIMEOUT = 1.0
 
-# Entries of the Raft log that a member may lack and still count as healthy.
-_MAX_RAFT_LAG = 5000
-
 # Messages with which etcd refuses a change, although the status of the answer would mean that it is unavailable. The
 # first comes until its members have been connected for five seconds, the second if too few members would be left.
 _REFUSALS = ("unhealthy cluster", "not enough started members")
@@ -121,7 +118,7 @@ class Members:
             epoch = client.epoch()
         except EtcdError:
             return None
-        # Members of other clusters are left out: one that is back from an earlier epoch may have a far higher index.
+        # Members of other clusters are left out, such as one that is back from an earlier epoch.
         own_statuses = {each.member: each for each in statuses.values() if each.cluster == listed.header.cluster_id}
         return QuorumFacts(
             epoch=epoch,
@@ -136,13 +133,12 @@ class Members:
 
 def _parse_listed_member(listed: Any, statuses: Mapping[int, Status], leader_id: int) -> ListedMember:  # noqa: ANN401  # untyped stubs
     status = statuses.get(listed.ID)
-    newest = max((each.raft_index for each in statuses.values()), default=0)
     peer_url = next(filter(None, map(_PEER_URL.fullmatch, listed.peerURLs)), None)
     return ListedMember(
         id=int(listed.ID),
         member=int(peer_url[1]) if peer_url is not None else None,
         is_voter=not listed.isLearner,
         is_unstarted=listed.isLearner and not listed.name,
-        is_healthy=status is not None and status.leader == leader_id and newest - status.raft_index <= _MAX_RAFT_LAG,
+        is_healthy=status is not None and status.leader == leader_id and status.is_in_sync(statuses.values()),
         sizes=status.sizes if status is not None and status.sizes.quota else None,
     )

@@ -7,12 +7,11 @@ import socket
 import sys
 import threading
 from contextlib import closing
-from functools import partial
 
 from counter.coalesced_read import CoalescedRead
 from counter.http import metrics_port
 from counter.http.access import Clients, parse_clients
-from counter.http.api import Dependencies, begin_work, create_app
+from counter.http.api import Dependencies, create_app
 from counter.http.loopback_port import serve_loopback
 from counter.http.server import Server, serve
 from counter.http.version import find_versions
@@ -77,8 +76,7 @@ def _serve(config: Settings, clients: Clients) -> None:
         dependencies = Dependencies(
             replica, clients, member_count.submit, stopping.is_set, metrics, node_and_pod, status_reader.read
         )
-        app, begin = create_app(dependencies), partial(begin_work, dependencies)
-        server = Server(app, begin, _listener(config), stopping, is_shared=config.listen_fd > 0)
+        server = Server(create_app(dependencies), _listener(config), stopping, is_shared=config.listen_fd > 0)
         resources = metrics_port.resources(dependencies, versions, server.is_hanging)
         serve_metrics(config.metrics_port, metrics.registry, config.identity, resources, config.listen_ip)
         if config.loopback_port:

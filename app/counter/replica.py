@@ -33,11 +33,6 @@ CLIENT_TIMEOUT = 3.0
 # Seconds between two checks for clients whose timeout is over.
 _TIMEOUT_CHECK_INTERVAL = 0.1
 
-# A batch waits for more clients for twice the duration of the last commit, but for 20 ms at most. A commit costs as
-# much for one increment as for a hundred.
-_GATHER_FACTOR = 2.0
-_MAX_GATHER_SECONDS = 0.02
-
 # Seconds between two checks of the receipt while no client counts, and between two keepalives of its lease.
 _RECEIPT_CHECK_INTERVAL = 1.0
 _KEEPALIVE_INTERVAL = 5.0
@@ -74,7 +69,7 @@ class Replica:
         self._peer_client = PeerClient(settings.identity)
         self._epoch_joiner = EpochJoiner(etcd, f"{self._address}/{settings.pod}/{settings.node}")
         self._counting_loop = CountingLoop(
-            self._epoch_joiner, self._inbox, self._commit_at_peer, self._wait_before_retry, metrics
+            self._epoch_joiner, self._inbox, self._send_to_committer, self._wait_before_retry, metrics
         )
         self.is_etcd_full = False
         self._accepts_new_keys = True
@@ -164,8 +159,8 @@ class Replica:
         commit_duration = 0.0
         try:
             while not self._is_done():
-                if self.has_receipt and self._inbox.wait(_RECEIPT_CHECK_INTERVAL):
-                    self._inbox.gather(min(_GATHER_FACTOR * commit_duration, _MAX_GATHER_SECONDS))
+                if self.has_receipt:
+                    self._counting_loop.pacer.wait_for_batch(_RECEIPT_CHECK_INTERVAL, commit_duration)
                 began = time.monotonic()
                 if not self._attempt("count", self._counting_loop.step) or not self.has_receipt:
                     self._wait_before_retry()
@@ -184,17 +179,15 @@ class Replica:
         if self._stop_now.wait(_RETRY_INTERVAL):
             raise _StoppedError
 
-    def _commit_at_peer(self, batch: Batch) -> BatchOutcome | None:
-        """Have the replica with the oldest receipt commit a batch.
+    def _send_to_committer(self, batch: Batch) -> BatchOutcome:
+        """Have the committer, which is the replica with the oldest receipt, commit a batch.
 
         Raises LookupError if that is this replica, or if it is not known or not reachable.
         """
         address = address_in(self.epoch_state.oldest_receipt())
         if address in ("", self._address):
             raise LookupError
-        outcome = self._peer_client.commit(address, batch)
-        self._inbox.count_clients()
-        return outcome
+        return self._peer_client.commit(address, batch)
 
     def _read_totals(self, queries: Collection[TotalsQuery]) -> TotalsByQuery:
         try:
@@ -222,7 +215,7 @@ class Replica:
                     self._inbox.give_up(increment)
 
     def _delete_old_results(self) -> None:
-        """Delete old results while this replica has the oldest receipt, so that only one replica does this."""
+        """Delete old results while this replica is the committer, so that only one replica does this."""
         while not self._stopping.wait(_CLEANUP_INTERVAL):
             epoch_state, receipt = self.epoch_state, self._counting_loop.receipt
             if receipt is not None and receipt.key == epoch_state.oldest_receipt():

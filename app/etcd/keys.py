@@ -6,7 +6,7 @@
 | `w/OWNER/ID` | a replica's receipt, on its lease, see `counter/protocol/receipts.py`                                |
 | `kHASH`      | a result: the value that an Idempotency-Key got, and its `by` unless that is 1; `?` if it is unknown |
 | `ages`       | how old revisions are, see `counter/protocol/expiry.py`                                              |
-| `epoch`      | which epoch this is, see `epochs.py`                                                                 |
+| `epoch`      | which epoch this is, see `service/epochs.py`                                                         |
 | `v/ID`       | what a replica knew when it merged its values, during a recovery                                     |
 
 No ID is used twice. HASH is the hash of an Idempotency-Key and its counter's name.
@@ -15,6 +15,7 @@ No ID is used twice. HASH is the hash of an Idempotency-Key and its counter's na
 import hashlib
 
 from etcd.errors import UnreadableKeyError
+from service.epochs import Epoch, parse_epoch
 
 TOTAL_PREFIX = b"n/"
 RECEIPT_PREFIX = b"w/"
@@ -22,9 +23,6 @@ RESULT_PREFIX = b"k"
 VIEW_PREFIX = b"v/"
 AGES = b"ages"
 EPOCH = b"epoch"
-
-# The epoch of a cluster that was never restored, and has no key `epoch`.
-FIRST_EPOCH = 1
 
 # All that replicas watch: results, totals, views and receipts.
 WATCHED_RANGE = (b"k", b"x")
@@ -76,6 +74,14 @@ def repair_hint(name: str) -> str:
     """Return the sentence that tells people how to repair a counter whose total is invalid."""
     key = total_key(name).decode()
     return f"etcd's key {key} must be a whole number: run `kubectl exec etcd-0 -- etcdctl put {key} N` to set it to N."
+
+
+def epoch_in(value: bytes) -> Epoch:
+    """Return the epoch that a value of the key EPOCH describes. Raises UnreadableKeyError."""
+    try:
+        return parse_epoch(value)
+    except ValueError:
+        raise UnreadableKeyError(EPOCH, value) from None
 
 
 def parse_numbers(key: bytes, value: bytes) -> list[int]:

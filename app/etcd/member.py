@@ -9,10 +9,11 @@ from aetcd import rpc
 from etcd import keys
 from etcd.channel import CALL_TIMEOUT, call, open_channel, translate_errors
 from etcd.endpoints import Endpoint
-from etcd.epochs import parse_epoch
 from etcd.errors import EtcdRefusedError, EtcdUnavailableError
+from etcd.operations import put, unchanged
 from etcd.status import Status, parse_status
 from etcd.watch import ALL_KEYS, KeyRange, Watch
+from service.epochs import FIRST_EPOCH, Epoch
 
 # Seconds, for calls that do much work in etcd.
 _LONG_TIMEOUT = 600.0
@@ -101,7 +102,12 @@ class MemberClient:
     def epoch(self) -> int:
         """Return the number in the key `epoch`. Raises UnreadableKeyError, too."""
         pairs = self.read(rpc.RangeRequest(key=keys.EPOCH)).kvs
-        return parse_epoch(pairs[0].value).number if pairs else keys.FIRST_EPOCH
+        return keys.epoch_in(pairs[0].value).number if pairs else FIRST_EPOCH
+
+    def begin_first_epoch(self) -> None:
+        """Write the key `epoch` of a new cluster, unless the cluster has one already."""
+        write = put(keys.EPOCH, Epoch(FIRST_EPOCH, FIRST_EPOCH).encode())
+        self.transact(rpc.TxnRequest(compare=[unchanged(keys.EPOCH, 0)], success=[write]))
 
     def grant_lease(self, seconds: int) -> int:
         """Return the ID of a new lease, which ends unless it is kept alive."""

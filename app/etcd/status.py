@@ -1,6 +1,7 @@
 """The status that a member reports."""
 
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
@@ -11,6 +12,9 @@ from service import versions
 # Fields that etcd 3.6 has added, by their numbers in StatusResponse (api/etcdserverpb/rpc.proto). The stubs lack them.
 _STORAGE_VERSION = 11
 _QUOTA = 12
+
+# Entries of the Raft log that a member may lack and still be in sync.
+_MAX_RAFT_LAG = 5000
 
 # An alarm in the status' list of errors. Without an ID, it concerns no particular member.
 _ALARM_PATTERN = re.compile(r"(?:memberID:([0-9]+)\s+)?alarm:(\w+)")
@@ -62,6 +66,15 @@ class Status:
     @property
     def is_leader(self) -> bool:
         return self.leader == self.member
+
+    def is_in_sync(self, statuses: Iterable["Status"]) -> bool:
+        """Return whether the member has nearly all that these members of its cluster have.
+
+        Each epoch is a cluster of its own. A member that comes back from an earlier one may have a far higher index.
+        """
+        return all(
+            each.raft_index - self.raft_index <= _MAX_RAFT_LAG for each in statuses if each.cluster == self.cluster
+        )
 
 
 def parse_status(response: Any) -> Status:  # noqa: ANN401  # untyped stubs

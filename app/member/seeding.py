@@ -2,7 +2,7 @@
 
 An etcd that nobody else can reach first prepares the data. It deletes all receipts, so that no earlier batch can still
 be counted, and the key `epoch` says what was restored. Nobody counts until the counter's replicas have merged what
-they remember (see `etcd/epochs.py`).
+they remember (see `service/epochs.py`).
 """
 
 from member import command
@@ -13,6 +13,7 @@ from member.messages import ASIDE_DATA, OWN_DATA, Begin
 from member.settings import MemberSettings
 from member.standalone_etcd import DataOperationError, StandaloneEtcd, run, run_standalone
 from service import files, web
+from service.epochs import FIRST_EPOCH, Epoch, View, count_epoch_of_format_1, parse_epoch
 
 # Seconds to wait for backup's next bytes. Before it sends the first ones, it reads the whole file, which may have 8 GiB
 # and be on a slow share.
@@ -57,18 +58,26 @@ def write_epoch(etcd: StandaloneEtcd, order: Begin, last_counted: int) -> None:
     `last_counted`: the revision up to which the data have all increments.
     """
     migrate_format_1(etcd)
-    receipts = [pair.key.decode() for pair in etcd.read_prefix("w/")]
-    epoch_fields = etcd.read("epoch").decode().split()
-    count_epoch = epoch_fields[1] if len(epoch_fields) > 1 else order.data_epoch
-    restored: list[object] = [order.data_epoch, last_counted, *receipts] if order.data_epoch else [0, 0]
+    stored = _read_epoch(etcd)
+    count_epoch = stored.count_epoch if stored and not stored.format_1 else order.data_epoch
     if order.back:
-        new_fields = [order.epoch, order.epoch, "00"]
-    elif order.data_epoch and len(epoch_fields) > 3:
-        # The count of these data was still being recovered. So they keep the fields that say from which data.
-        new_fields = [order.epoch, count_epoch, *epoch_fields[2:]]
+        epoch = Epoch(order.epoch, count_epoch=order.epoch)
+    elif not order.data_epoch:  # the data are empty, or of another deployment
+        epoch = Epoch(order.epoch, count_epoch, View())
+    elif stored and stored.restored_view:  # their count was still being recovered, from the data that this view names
+        epoch = Epoch(order.epoch, count_epoch, stored.restored_view)
     else:
-        new_fields = [order.epoch, count_epoch, *restored]
-    etcd.write({"epoch": " ".join(map(str, new_fields))}, deleted_prefixes=["w/", "v/"])
+        receipts = frozenset(pair.key.decode() for pair in etcd.read_prefix("w/"))
+        epoch = Epoch(order.epoch, count_epoch, View(order.data_epoch, at=last_counted, living=receipts))
+    etcd.write({"epoch": epoch.encode().decode()}, deleted_prefixes=["w/", "v/"])
+
+
+def _read_epoch(etcd: StandaloneEtcd) -> Epoch | None:
+    """Return the data's epoch, or None if the key is missing or invalid. A restore is the way to repair it."""
+    try:
+        return parse_epoch(etcd.read("epoch").strip())
+    except ValueError:
+        return None
 
 
 def migrate_format_1(etcd: StandaloneEtcd) -> None:
@@ -76,8 +85,8 @@ def migrate_format_1(etcd: StandaloneEtcd) -> None:
     shards = {pair.key: pair.value for pair in etcd.read_prefix("c/")}
     if shards and shards.get(b"c/base") != b"taken over":
         total = sum(int(value.split()[0]) for value in shards.values())
-        [number, *_] = etcd.read("epoch").decode().split() or ["1"]
-        [count_epoch, *_] = etcd.read("count-epoch").decode().split() or [number]
-        migrated = {"c/base": "taken over", "epoch": f"{number} {count_epoch} 00"}
+        number = stored.number if (stored := _read_epoch(etcd)) else FIRST_EPOCH
+        epoch = Epoch(number, count_epoch_of_format_1(number, etcd.read("count-epoch")))
+        migrated = {"c/base": "taken over", "epoch": epoch.encode().decode()}
         # A counter that was never raised has no total.
         etcd.write(migrated | ({"n/": str(total)} if total else {}), deleted_prefixes=["c/s/", "o/", "count-epoch"])

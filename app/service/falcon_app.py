@@ -5,6 +5,7 @@ from collections.abc import Callable, Mapping
 from typing import NoReturn
 
 import falcon
+from falcon.routing import CompiledRouter
 
 _log = logging.getLogger(__name__)
 
@@ -26,15 +27,17 @@ class FunctionResource:
     on_head = on_get
 
 
-def new_app(resources: Mapping[str, object]) -> falcon.App[falcon.Request, falcon.Response]:
-    """Return an application that serves these resources. Their keys are the paths."""
+def new_app(
+    resources: Mapping[str, object], router: CompiledRouter | None = None
+) -> falcon.App[falcon.Request, falcon.Response]:
+    """Return an application that serves these resources. Their keys are the paths, which are added to the router."""
 
     def handle_unknown_path(request: falcon.Request, *_: object) -> NoReturn:
         raise falcon.HTTPNotFound(
             description=f"There is no {request.path[:MAX_QUOTED]} here, only {', '.join(resources)}."
         )
 
-    app = falcon.App()
+    app = falcon.App(router=router)
     app.req_options.strip_url_path_trailing_slash = True
     for path, resource in resources.items():
         app.add_route(path, resource)

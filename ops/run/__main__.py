@@ -15,7 +15,6 @@ from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 
 from etcd.endpoints import Endpoint
-from etcd.epochs import first_epoch
 from etcd.errors import EtcdUnavailableError
 from etcd.member import MemberClient
 from member import command
@@ -139,7 +138,7 @@ def _replica(number: int, port: int, members: Sequence[int], folder: Path, liste
         "ETCD_ENDPOINTS": ",".join(f"http://{LOCALHOST}:{member}" for member in members),
         "MY_POD_NAME": name,
         "MY_NODE_NAME": platform.node() or "localhost",
-        "MY_POD_NAMESPACE": "local",
+        "MY_POD_NAMESPACE": "make-run",
         "MY_POD_IP": LOCALHOST,
         "LISTEN_IP": LOCALHOST,
         "LISTEN_FD": str(listener.fileno()),
@@ -158,7 +157,7 @@ def _ensure_epoch(port: int) -> bool:
     """Write the first epoch unless there is one. Returns whether etcd answered."""
     try:
         with MemberClient(Endpoint(LOCALHOST, port), timeout=1.0) as member:
-            member.transact(first_epoch())
+            member.begin_first_epoch()
     except EtcdUnavailableError:
         return False
     return True

@@ -3,10 +3,10 @@
 import shutil
 import signal
 import subprocess
-import time
 import uuid
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
 import grpc
@@ -14,16 +14,17 @@ from aetcd import rpc
 
 from controller.bootstrap import REVISION_BUMP
 from etcd.endpoints import Endpoint
-from etcd.epochs import first_epoch
 from etcd.member import MemberClient
 from member.command import FirstMember, restore
 from member.messages import Begin
 from member.seeding import last_counted_revision, write_epoch
 from member.standalone_etcd import run, run_standalone
+from tests import waiting
 from tests.ports import unused_ports
 
 # Seconds after which a test fails if something has not happened: far more than anything takes.
 TIMEOUT = 180.0
+wait_until = partial(waiting.wait_until, timeout=TIMEOUT)
 
 
 # The flags of deployed members (app/member/command.py). But data are not synced to the disk, because these tests kill
@@ -207,15 +208,7 @@ def write_first_epoch(endpoint: Endpoint) -> None:
     seconds, even if there is nothing to recover.
     """
     with MemberClient(endpoint, timeout=TIMEOUT) as member:
-        member.transact(first_epoch())
-
-
-def wait_until(condition: Callable[[], bool], description: str, timeout: float = TIMEOUT) -> None:
-    """Wait until a condition is true, and fail the test if that takes too long."""
-    deadline = time.monotonic() + timeout
-    while not condition():
-        assert time.monotonic() < deadline, f"waited {timeout:.0f} s in vain: {description}"
-        time.sleep(0.02)
+        member.begin_first_epoch()
 
 
 def _initial_cluster(members: Sequence[MemberProcess]) -> str:

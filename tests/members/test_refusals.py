@@ -1,12 +1,13 @@
 """Requests that etcd refuses: repeated batches, compacted revisions, and all writes to a full database."""
 
 from contextlib import closing
+from dataclasses import replace
 
 import pytest
 from aetcd.rpc import TxnRequest
 
 from counter.protocol.cluster import Cluster as CountingCluster
-from counter.protocol.commit import Batch, Increment, commit
+from counter.protocol.commit import Batch, Increment, ReceiptGone, commit
 from counter.protocol.epoch_state import EpochState
 from etcd import operations
 from etcd.client import EtcdClient
@@ -36,10 +37,10 @@ def test_repeated_batch_is_counted_once(etcd):
     state = EpochState(cluster)
     batch = Batch(receipt, created.header.revision, 0, [Increment("test", 2)])
     first = commit(state, [batch])
-    assert [outcome.previous_totals for outcome in first.values() if outcome] == [{"test": 0}]
-    assert commit(EpochState(cluster), [batch]) == first
+    assert first[receipt].previous_totals == {"test": 0}
+    assert commit(EpochState(cluster), [batch]) == {receipt: replace(first[receipt], is_only_batch=False)}
     etcd.revoke_lease(lease)  # the commit has kept the receipt on its lease, so this deletes the receipt
-    assert commit(state, [batch]) == {receipt: None}
+    assert commit(state, [batch]) == {receipt: ReceiptGone()}
 
 
 def test_watch_of_compacted_revisions_is_refused(cluster, etcd):

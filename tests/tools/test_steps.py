@@ -4,7 +4,7 @@ import re
 import pytest
 from rich.console import Console
 
-from tests.app.counter.waiting import wait_until
+from tests.waiting import wait_until
 from tools import steps as steps_module
 from tools.steps import Steps
 

@@ -1,4 +1,4 @@
-"""The clients, and the counters that each may use. `begin_work` in `api.py` says which path needs what.
+"""The clients, and the counters that each may use. Each path's handler says what it needs.
 
 A client shows a token with each request (RFC 6750). Replicas know only the tokens' hashes. Tokens are long and random,
 so a fast hash is enough, and the time that a lookup takes says nothing about a token.

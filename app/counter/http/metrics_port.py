@@ -18,7 +18,7 @@ def resources(
     dependencies: Dependencies, versions: Mapping[str, str], is_hanging: Callable[[], bool]
 ) -> dict[str, object]:
     """Return Falcon resources by their paths. `is_hanging` returns whether clients are no longer served."""
-    healthz = Healthz(dependencies.node_and_pod, dependencies.is_stopping)
+    healthz = Healthz(dependencies.count_members, dependencies.node_and_pod, dependencies.is_stopping)
 
     def livez() -> bytes:
         """Fail if clients are not served at all. Without etcd they get errors, but a restart would not help."""

@@ -1,7 +1,7 @@
 """The parameters of a request, from its path, address and headers. All functions raise falcon.HTTPError."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any, TypeVar
 from urllib.parse import parse_qsl
 
@@ -29,15 +29,13 @@ _SUSPECT_HEADERS = _PURPOSE_HEADERS | _PREFETCH_HEADERS
 _IN_ADVANCE = re.compile("prefetch|prerender|preview", re.IGNORECASE)
 
 
-def name(path_parts: Sequence[str]) -> str:
-    """Return the counter's name, given the parts of the path after `/increment` or `/fetch`."""
-    counter_name = "/".join(path_parts).removesuffix("/")
-    if path_parts and not _NAME.fullmatch(counter_name):
+def check_name(environ: Mapping[str, Any], counter_name: str) -> None:
+    """Reject an invalid name. Without a name, the path must not end with a slash: a script's variable may be empty."""
+    if (counter_name or environ["PATH_INFO"].endswith("/")) and not _NAME.fullmatch(counter_name):
         raise falcon.HTTPBadRequest(
             description=f"The counter's name is {_quote(counter_name)}, but must be 1 to 100 letters of ASCII, digits, "
             "'.', '_', '~' or '-', and not '.' or '..' alone."
         )
-    return counter_name
 
 
 def by(environ: Mapping[str, Any]) -> int:

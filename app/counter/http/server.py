@@ -14,13 +14,11 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
-from concurrent.futures import Future
 from contextlib import suppress
-from typing import Any
-from wsgiref.types import WSGIApplication
+from functools import partial
 
 from counter.http.connection import Connection
-from counter.protocol.inbox import PendingIncrement
+from counter.http.wsgi import App
 
 _log = logging.getLogger(__name__)
 
@@ -56,12 +54,11 @@ _SHUTDOWN_TIMEOUT = 10.0
 
 
 class Server:
-    """Serves one WSGI application."""
+    """Serves one application."""
 
     def __init__(
         self,
-        application: WSGIApplication,
-        begin_work: Callable[[dict[str, Any]], Future[Any] | PendingIncrement | None],
+        app: App,
         listener: socket.socket,
         stopping: threading.Event,
         *,
@@ -70,17 +67,15 @@ class Server:
         """Make a server. It serves when `run` is called.
 
         Args:
-            application: Makes the answers. It must not wait for anything.
-            begin_work: Begins the work that an answer must wait for, as `begin_work` in `api.py` does.
+            app: Answers the requests.
             listener: Accepts the connections.
             stopping: Is set by `stop`.
             is_shared: Whether other processes accept from the listener, too.
         """
-        self.application = application
-        self.begin_work = begin_work
         self.stopping = stopping
         self.connections: set[Connection] = set()
-        self.buffer = bytearray(_READ_BYTES)  # all connections read into this
+        buffer = bytearray(_READ_BYTES)
+        self._new_connection = partial(Connection, app, stopping, buffer, self.connections, self._answer_soon)
         self._can_drain = True
         self._listener = listener
         # With more, the first process to wake up would accept all waiting connections.
@@ -108,7 +103,7 @@ class Server:
         """Whether the loop hangs, so that no client is served. Call this from another thread."""
         return time.monotonic() - self._checked_at > _HANG_TIMEOUT
 
-    def answer_soon(self, connection: Connection) -> None:
+    def _answer_soon(self, connection: Connection) -> None:
         """Have a connection's request answered soon. Any thread may call this."""
         self._answerable.append(connection)
         if not self._is_wakeup_scheduled:  # one wakeup is enough for all connections that are added before it
@@ -131,7 +126,7 @@ class Server:
 
     async def _serve(self) -> None:
         asyncio_server = await self._loop.create_server(
-            lambda: Connection(self), sock=self._listener, backlog=self._max_accepts
+            self._new_connection, sock=self._listener, backlog=self._max_accepts
         )
         self._listener.listen(_BACKLOG)  # `create_server` has set this to `_max_accepts`, too
         await self._serve_until(self.stopping.is_set)
@@ -143,7 +138,7 @@ class Server:
         with suppress(BlockingIOError):
             while True:
                 accepted, _ = self._listener.accept()
-                await self._loop.connect_accepted_socket(lambda: Connection(self), accepted)
+                await self._loop.connect_accepted_socket(self._new_connection, accepted)
         asyncio_server.close()
         await asyncio.sleep(_MIN_SHUTDOWN_TIME)
         await self._serve_until(

@@ -7,28 +7,44 @@ with its length.
 
 import sys
 import time
+from collections.abc import Callable
+from concurrent.futures import Future
 from functools import lru_cache
-from typing import Any
+from typing import Any, NamedTuple
 from wsgiref.types import WSGIApplication
 
 from waitress.utilities import build_http_date
 
 from counter.http.parser import Parser
+from counter.protocol.inbox import PendingIncrement
 
 # Further variables in the environment: when the request had arrived (by time.monotonic), the error if it could not be
-# parsed, and the work that its answer waits for, if any. That is a Future or a PendingIncrement. Both have `result`.
+# parsed, and the Work that its answer waits for, if any.
 ARRIVED = "counter.arrived"
 PARSE_ERROR = "counter.parse_error"
 PENDING = "counter.pending"
-
-# The `Client` whose token the request has, for handlers that need it.
-CLIENT = "counter.client"
 
 # See `Parser.misspelled_key_header`.
 MISSPELLED_KEY_HEADER = "counter.misspelled_key_header"
 
 
-def environ_of(request: Parser) -> dict[str, Any]:
+Environ = dict[str, Any]
+Work = Future[Any] | PendingIncrement  # both have `result` and `add_done_callback`
+
+
+class App(NamedTuple):
+    """An application that answers a request in two steps, of which neither waits for anything.
+
+    Attributes:
+        begin_work: Begins the work that the answer must wait for, and returns it, or None if there is none.
+        answer: Makes the answer when the work is done.
+    """
+
+    begin_work: Callable[[Environ], Work | None]
+    answer: WSGIApplication
+
+
+def environ_of(request: Parser) -> Environ:
     """Return the WSGI environment of a request that has arrived or was rejected."""
     return {f"HTTP_{name}": value for name, value in request.headers.items()} | {
         "REQUEST_METHOD": request.command,
@@ -42,7 +58,7 @@ def environ_of(request: Parser) -> dict[str, Any]:
     }
 
 
-def call_app(application: WSGIApplication, environ: dict[str, Any], *, is_last: bool) -> bytes:
+def call_app(application: WSGIApplication, environ: Environ, *, is_last: bool) -> bytes:
     """Call the app, and return its answer as bytes. `is_last`: whether to ask the client to close its connection."""
     response_start: list[Any] = []
 

@@ -3,18 +3,18 @@
     IF the totals and the owners' receipts still have the revisions that are known, and no key has a result,
     THEN write all of them.
 
-If the condition does not hold, another request reads them.
+If the condition does not hold, another request reads them, and they show what became of each batch (`_outcome_of`).
 
 A receipt changes when, and only when, a batch of its owner is counted. So each batch is counted once, whoever sends it,
 and however often, as long as the batch itself stays the same. The receipt's value has the totals before the batch, from
 which the owner knows the values of all its increments.
 
-An increment that would exceed its limit raises nothing. The replica that commits a batch and the batch's owner both
-call `apply_increments` with the same totals, so they agree on which increments these are.
+An increment that would exceed its limit raises nothing. The committer and the batch's owner both call
+`apply_increments` with the same totals, so they agree on which increments these are.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
@@ -90,22 +90,126 @@ class Batch:
 
 
 @dataclass(frozen=True)
-class BatchOutcome:
-    """The outcome of a batch whose receipt still exists.
+class Counted:
+    """The batch was counted, by this attempt or by an earlier one.
 
     Attributes:
-        receipt_revision: The revision that last wrote the receipt. If it is still the batch's own `receipt_revision`,
-            the batch was not counted.
-        previous_totals: If the batch was counted, the totals of its counters before it.
-        blocking_keys: The keys that keep the batch from being counted as it is, now and later, with their values. These
-            are results that existed already, and totals that a person has made invalid.
-        is_only_batch: Whether the batch was counted in a transaction without other batches.
+        revision: The revision that counted the batch, and wrote its receipt.
+        previous_totals: The totals of the batch's counters before it.
+        is_only_batch: Whether its transaction is known to have had no other batches.
     """
 
-    receipt_revision: int
-    previous_totals: Mapping[str, int] = field(default_factory=dict)
-    blocking_keys: Mapping[bytes, bytes] = field(default_factory=dict)
-    is_only_batch: bool = field(default=False, compare=False)
+    revision: int
+    previous_totals: Mapping[str, int]
+    is_only_batch: bool = False
+
+
+@dataclass(frozen=True)
+class Blocked:
+    """The batch was not counted, and never will be as it is.
+
+    Attributes:
+        blocking_keys: The keys that prevent it, with their values. These are results that existed already, and totals
+            that a person has made invalid.
+    """
+
+    blocking_keys: Mapping[bytes, bytes]
+
+
+@dataclass(frozen=True)
+class ReceiptGone:
+    """The receipt no longer exists. The batch can't be counted any more, and nothing shows whether it was before."""
+
+
+BatchOutcome = Counted | Blocked | ReceiptGone
+
+
+def commit(state: EpochState, batches: Sequence[Batch]) -> dict[str, BatchOutcome]:
+    """Count batches that fit into one transaction. Returns their outcomes, by the keys of their receipts.
+
+    Raises ReceiptLostError and EtcdUnavailableError if the outcomes are unknown, and EtcdRefusedError.
+    """
+    outcomes: dict[str, BatchOutcome] = {}
+    while remaining := [batch for batch in batches if batch.receipt not in outcomes]:
+        transaction = _Transaction(state, remaining)
+        response = state.cluster.transact(transaction.request())
+        if response.succeeded:
+            outcomes |= transaction.apply_success(int(response.header.revision))
+        else:
+            outcomes |= transaction.learn_from_failure()
+    return outcomes
+
+
+class _Transaction:
+    """One attempt to count batches, beginning with the totals that the replica knows."""
+
+    def __init__(self, state: EpochState, batches: Sequence[Batch]) -> None:
+        self._state, self._batches = state, batches
+        self._known_totals = {name: state.total_of(name) for batch in batches for name in batch.counter_names}
+        self._previous_totals: dict[str, dict[str, int]] = {}  # by receipt
+        self._receipts: list[RequestOp] = []
+        self._results: dict[bytes, bytes] = {}
+        totals = {name: total.value for name, total in self._known_totals.items()}
+        for batch in batches:
+            previous = self._previous_totals[batch.receipt] = {name: totals[name] for name in batch.counter_names}
+            self._results |= results_of(batch.increments, apply_increments(batch.increments, totals))
+            self._receipts.append(_put_receipt(batch, previous, batch.counted + sum_of_increases(previous, totals)))
+        # A new counter whose increments all exceed their limits still has the total 0, and gets no key.
+        self._new_totals = {name: total for name, total in totals.items() if total}
+
+    def request(self) -> TxnRequest:
+        return TxnRequest(
+            compare=[unchanged(key, revision) for key, revision in self._known_revisions().items()],
+            success=[
+                *self._receipts,
+                *(put(keys.total_key(name), b"%d" % total) for name, total in self._new_totals.items()),
+                *(put(key, result) for key, result in self._results.items()),
+            ],
+        )
+
+    def _known_revisions(self) -> dict[bytes, int]:
+        """Return the revision that each key must still have. With 0, the key must not exist."""
+        return {
+            # These include the keys of increments over their limits, as some of these keys may have results already.
+            **{key: 0 for batch in self._batches for key in batch.exclusive_keys},
+            **{batch.receipt.encode(): batch.receipt_revision for batch in self._batches},
+            **{keys.total_key(name): total.mod_revision for name, total in self._known_totals.items()},
+        }
+
+    def apply_success(self, revision: int) -> dict[str, BatchOutcome]:
+        """Note what was written at this revision, and return the outcomes of all batches."""
+        totals = {
+            name: Total(total, self._known_totals[name].first_seen or revision, revision, revision)
+            for name, total in self._new_totals.items()
+        }
+        self._state.update(totals, self._results, revision)
+        is_only_batch = len(self._batches) == 1
+        return {receipt: Counted(revision, each, is_only_batch) for receipt, each in self._previous_totals.items()}
+
+    def learn_from_failure(self) -> dict[str, BatchOutcome]:
+        """Read and note the compared keys, and return the outcomes that they show.
+
+        Batches without an outcome failed only because of other batches, and can still be counted as they are.
+        """
+        # Few transactions fail. If each of them listed these reads for that case, it would be half as large again.
+        response = self._state.cluster.transact(TxnRequest(success=[get(key) for key in self._known_revisions()]))
+        pairs = {pair.key: pair for part in response.responses for pair in part.response_range.kvs}
+        totals = {name: total_in(pairs.get(keys.total_key(name))) for name in self._known_totals}
+        results = {key: pair.value for key, pair in pairs.items() if key.startswith(keys.RESULT_PREFIX)}
+        self._state.update(totals, results, int(response.header.revision))
+        return {batch.receipt: outcome for batch in self._batches if (outcome := _outcome_of(batch, pairs))}
+
+
+def _outcome_of(batch: Batch, pairs: Mapping[bytes, KeyValue]) -> BatchOutcome | None:
+    """Return the outcome that etcd's present keys show, or None if the batch can still be counted."""
+    receipt = pairs.get(batch.receipt.encode())
+    if receipt is None:
+        return ReceiptGone()
+    if receipt.mod_revision != batch.receipt_revision:  # an earlier attempt was applied
+        return Counted(int(receipt.mod_revision), receipts.previous_totals_in(receipt.value))
+    batch_keys = batch.exclusive_keys | {keys.total_key(name) for name in batch.counter_names}
+    blocking_keys = {key: pair.value for key, pair in pairs.items() if key in batch_keys and _is_blocking(pair)}
+    return Blocked(blocking_keys) if blocking_keys else None
 
 
 def apply_increments(increments: Iterable[Increment], totals: dict[str, int]) -> list[ValueOrOverLimit]:
@@ -135,70 +239,6 @@ def sum_of_increases(before: Mapping[str, int], after: Mapping[str, int]) -> int
     return sum(after[name] - total for name, total in before.items())
 
 
-def commit(state: EpochState, batches: Sequence[Batch]) -> dict[str, BatchOutcome | None]:
-    """Count batches that fit into one transaction. Returns their outcomes, by the keys of their receipts.
-
-    An outcome is None if the receipt no longer exists. Then the batch can't be counted any more, and nothing shows
-    whether it was counted before.
-
-    Raises ReceiptLostError and EtcdUnavailableError if the outcomes are unknown, and EtcdRefusedError.
-    """
-    outcomes: dict[str, BatchOutcome | None] = {}
-    remaining = batches
-    while remaining:
-        known_totals = {name: state.total_of(name) for batch in remaining for name in batch.counter_names}
-        new_totals, previous_totals = {name: each.value for name, each in known_totals.items()}, {}
-        results: dict[bytes, bytes] = {}
-        puts = []
-        for batch in remaining:
-            previous_totals[batch.receipt] = batch_totals = {name: new_totals[name] for name in batch.counter_names}
-            results |= results_of(batch.increments, apply_increments(batch.increments, new_totals))
-            puts.append(_put_receipt(batch, batch_totals, batch.counted + sum_of_increases(batch_totals, new_totals)))
-        # A new counter whose increments all exceed their limits still has the total 0, and gets no key.
-        new_totals = {name: total for name, total in new_totals.items() if total}
-        known_revisions = {
-            # These include the keys of increments over their limits, as some of these keys may have results already.
-            **{key: 0 for batch in remaining for key in batch.exclusive_keys},
-            **{batch.receipt.encode(): batch.receipt_revision for batch in remaining},
-            **{keys.total_key(name): each.mod_revision for name, each in known_totals.items()},
-        }
-        request = TxnRequest(
-            compare=[unchanged(key, revision) for key, revision in known_revisions.items()],
-            success=[
-                *puts,
-                *(put(keys.total_key(name), b"%d" % total) for name, total in new_totals.items()),
-                *(put(key, result) for key, result in results.items()),
-            ],
-        )
-        response = state.cluster.transact(request)
-        if response.succeeded:
-            revision = int(response.header.revision)
-            counted_totals = {
-                name: Total(total, known_totals[name].first_seen or revision, revision, revision)
-                for name, total in new_totals.items()
-            }
-            state.update(counted_totals, results, revision)
-            is_only_batch = len(remaining) == 1
-            return outcomes | {
-                batch.receipt: BatchOutcome(revision, previous_totals[batch.receipt], is_only_batch=is_only_batch)
-                for batch in remaining
-            }
-        # Few transactions fail. If each of them listed these reads for that case, it would be half as large again.
-        response = state.cluster.transact(TxnRequest(success=[get(key) for key in known_revisions]))
-        current_pairs = {pair.key: pair for part in response.responses for pair in part.response_range.kvs}
-        blocking_keys = {key: pair.value for key, pair in current_pairs.items() if _is_blocking(pair)}
-        current_totals = {name: total_in(current_pairs.get(keys.total_key(name))) for name in known_totals}
-        known_results = {key: value for key, value in blocking_keys.items() if key.startswith(keys.RESULT_PREFIX)}
-        state.update(current_totals, known_results, int(response.header.revision))
-        outcomes |= {
-            batch.receipt: _outcome_of(batch, current_pairs.get(batch.receipt.encode()), blocking_keys)
-            for batch in remaining
-        }
-        # These batches failed only because others have changed the totals. They can still be counted as they are.
-        remaining = [batch for batch in remaining if outcomes[batch.receipt] == BatchOutcome(batch.receipt_revision)]
-    return outcomes
-
-
 def _put_receipt(batch: Batch, previous_totals: Mapping[str, int], counted: int) -> RequestOp:
     value = receipts.encode(previous_totals, counted)
     return RequestOp(request_put={"key": batch.receipt.encode(), "value": value, "ignore_lease": True})
@@ -209,15 +249,3 @@ def _is_blocking(pair: KeyValue) -> bool:
     if pair.key.startswith(keys.TOTAL_PREFIX):
         return total_in(pair) is None
     return bool(pair.key.startswith(keys.RESULT_PREFIX))
-
-
-def _outcome_of(batch: Batch, receipt: KeyValue | None, blocking_keys: Mapping[bytes, bytes]) -> BatchOutcome | None:
-    """Return the outcome of a batch, or None if its receipt no longer exists. `receipt` is the present one."""
-    if receipt is None:
-        return None
-    if receipt.mod_revision != batch.receipt_revision:  # an earlier attempt was applied
-        return BatchOutcome(int(receipt.mod_revision), receipts.previous_totals_in(receipt.value))
-    batch_keys = batch.exclusive_keys | {keys.total_key(name) for name in batch.counter_names}
-    return BatchOutcome(
-        batch.receipt_revision, blocking_keys={key: value for key, value in blocking_keys.items() if key in batch_keys}
-    )

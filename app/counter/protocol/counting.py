@@ -3,7 +3,7 @@
 Each counter is one key in etcd: its total. A replica counts all increments that wait as one batch, and an increment's
 value is the total after it. The replica has a receipt, a key on a lease, which each of its batches changes. As long as
 the receipt exists, it shows whether a batch was counted. So the replica sends the same batch again and again, until
-etcd or the replica that commits for all returns the outcome.
+etcd or the committer returns the outcome.
 
 `tests/app/counter/protocol/test_counting_model.py` runs this code in many orders of events.
 """
@@ -15,10 +15,21 @@ from aetcd.rpc import RangeRequest
 
 from counter.metrics import Metrics
 from counter.protocol.cluster import ReceiptLostError
-from counter.protocol.commit import Batch, BatchOutcome, apply_increments, commit, results_of, sum_of_increases
+from counter.protocol.commit import (
+    Batch,
+    BatchOutcome,
+    Blocked,
+    Counted,
+    ReceiptGone,
+    apply_increments,
+    commit,
+    results_of,
+    sum_of_increases,
+)
 from counter.protocol.epoch_joiner import EpochJoiner, OwnReceipt
 from counter.protocol.epoch_state import Total
 from counter.protocol.inbox import Inbox, IncrementFailure, IncrementOutcome, PendingIncrement
+from counter.protocol.pacing import Pacer
 from counter.protocol.queries import read_totals, total_query
 from counter.protocol.write_back import write_back_totals
 from etcd import keys
@@ -26,9 +37,9 @@ from etcd.errors import EtcdError, EtcdRefusedError
 
 _log = logging.getLogger(__name__)
 
-# Sends a batch to the replica that commits for all. Returns the batch's outcome. Raises EtcdUnavailableError if the
-# outcome is unknown, and LookupError if this replica has to commit the batch itself.
-SendBatch = Callable[[Batch], BatchOutcome | None]
+# Sends a batch to the committer, and returns its outcome. Raises EtcdUnavailableError if the outcome is unknown, and
+# LookupError if this replica has to commit the batch itself.
+SendBatch = Callable[[Batch], BatchOutcome]
 
 
 class CountingLoop:
@@ -37,6 +48,7 @@ class CountingLoop:
     For use by one thread; others may read `receipt`.
 
     Attributes:
+        pacer: Waits for the right moment to call `step`.
         receipt: The receipt with which this replica counts, or None if it can't count.
     """
 
@@ -50,6 +62,7 @@ class CountingLoop:
         self._wait_to_retry = wait_to_retry
         self._metrics = metrics
         self._commits_directly = False  # as no other replica counts, sending batches to one would only take time
+        self.pacer = Pacer(inbox)
         self.receipt: OwnReceipt | None = None
 
     def step(self) -> None:
@@ -71,7 +84,7 @@ class CountingLoop:
         """Count what waits now: this replica's increments, and other replicas' batches."""
         increments = self._inbox.take_increments()
         if not increments:
-            self._commit(None)
+            self._commit_with_peers(None)
             return
         try:
             outcome = self._resolve_batch(Batch(receipt.key, receipt.revision, receipt.counted, increments))
@@ -83,42 +96,47 @@ class CountingLoop:
             for increment in increments:
                 increment.refuse()
             return
-        if outcome is None:
-            self._inbox.put_back(increments)
-            raise ReceiptLostError
-        if outcome.receipt_revision == receipt.revision:
-            self._settle_blocked(increments, outcome)
-            return
-        self._commits_directly = outcome.is_only_batch and outcome.receipt_revision == receipt.revision + 1
+        match outcome:
+            case Counted():
+                self._settle_counted(increments, outcome, receipt)
+            case Blocked():
+                self._settle_blocked(increments, outcome)
+            case ReceiptGone():
+                self._inbox.put_back(increments)
+                raise ReceiptLostError
+
+    def _settle_counted(self, increments: Sequence[PendingIncrement], outcome: Counted, receipt: OwnReceipt) -> None:
+        """Note the new totals, and only then give each increment its value."""
+        revision = outcome.revision
+        self._commits_directly = outcome.is_only_batch and revision == receipt.revision + 1
         self._metrics.batches.observe(len(increments))
         totals = dict(outcome.previous_totals)
         values = apply_increments(increments, totals)
-        receipt.revision = outcome.receipt_revision
+        receipt.revision = revision
         receipt.counted += sum_of_increases(outcome.previous_totals, totals)
         # Other batches in the same transaction may have raised the totals further. The earlier revision makes the next
         # commit fail, and read the totals.
-        revision = outcome.receipt_revision
         mod_revision = revision if outcome.is_only_batch else revision - 1
         new_totals = {name: Total(total, revision, revision, mod_revision) for name, total in totals.items() if total}
         self._joiner.epoch_state.update(new_totals, results_of(increments, values), revision)
         for increment, value in zip(increments, values, strict=True):
             increment.settle(value)
 
-    def _resolve_batch(self, batch: Batch) -> BatchOutcome | None:
+    def _resolve_batch(self, batch: Batch) -> BatchOutcome:
         """Send a batch until its outcome is known. The batch must not change meanwhile.
 
-        Returns None if the receipt no longer existed at the first attempt, so the batch was not counted.
+        ReceiptGone is only returned for the first attempt, so the batch was not counted then.
 
         Raises ReceiptLostError if the outcome can't be found out any more, and EtcdRefusedError if etcd refuses the
         batch.
         """
         is_in_doubt = False
-        send = self._commit if self._commits_directly else self._send
+        send = self._commit if self._commits_directly else self._send_to_committer
         while True:
             try:
                 outcome = send(batch)
             except LookupError:
-                pass  # this replica commits for all, or doesn't know or can't reach the one that does
+                pass  # this replica is the committer, or doesn't know or can't reach it
             except EtcdError as error:
                 if not is_in_doubt and isinstance(error, EtcdRefusedError):
                     raise
@@ -127,33 +145,38 @@ class CountingLoop:
                 is_in_doubt = True
                 self._wait_to_retry()
             else:
-                if is_in_doubt and outcome is None:
+                if is_in_doubt and isinstance(outcome, ReceiptGone):
                     raise ReceiptLostError
                 if is_in_doubt:
                     self._metrics.doubts_resolved.inc()
                 return outcome
             send = self._commit
 
-    def _commit(self, own_batch: Batch | None) -> BatchOutcome | None:
-        """Commit other replicas' batches, together with `own_batch` if there is one.
+    def _send_to_committer(self, batch: Batch) -> BatchOutcome:
+        outcome = self._send(batch)
+        self.pacer.count_clients(len(batch.increments))
+        return outcome
 
-        Returns the outcome of `own_batch`. Raises what `commit` raises.
-        """
+    def _commit(self, own_batch: Batch) -> BatchOutcome:
+        return self._commit_with_peers(own_batch)[own_batch.receipt]
+
+    def _commit_with_peers(self, own_batch: Batch | None) -> dict[str, BatchOutcome]:
+        """Commit other replicas' batches, together with `own_batch` if there is one. Raises what `commit` raises."""
         peer_batches = self._inbox.take_peer_batches(own_batch)
         # The own batch comes last. So if etcd refuses one of them, the own batch was not counted.
         batches = [*(each.batch for each in peer_batches), *([own_batch] if own_batch else [])]
         try:
             outcomes = self._commit_together_or_alone(batches)
-            self._inbox.count_clients()
+            self.pacer.count_clients(len(peer_batches) + (len(own_batch.increments) if own_batch else 0))
         except Exception as error:
             for each in peer_batches:
                 each.outcome.set_exception(error)
             raise
         for each in peer_batches:
             each.outcome.set_result(outcomes[each.batch.receipt])
-        return outcomes[own_batch.receipt] if own_batch else None
+        return outcomes
 
-    def _commit_together_or_alone(self, batches: Sequence[Batch]) -> dict[str, BatchOutcome | None]:
+    def _commit_together_or_alone(self, batches: Sequence[Batch]) -> dict[str, BatchOutcome]:
         """Commit batches in one transaction. If etcd refuses it, commit them one after the other.
 
         During an update, a member of an earlier release may refuse a transaction of this size. If this raises
@@ -167,7 +190,7 @@ class CountingLoop:
                 raise
             return {receipt: outcome for each in batches for receipt, outcome in commit(state, [each]).items()}
 
-    def _settle_blocked(self, increments: Sequence[PendingIncrement], outcome: BatchOutcome) -> None:
+    def _settle_blocked(self, increments: Sequence[PendingIncrement], outcome: Blocked) -> None:
         """Settle the increments that kept their batch from being counted. The others wait for the next batch."""
         results = {
             each: outcome.blocking_keys[each.result_key]

@@ -14,9 +14,9 @@ from counter.protocol.receipts import receipt_key
 from counter.protocol.recovery import Recovery
 from etcd import keys
 from etcd.client import EtcdClient
-from etcd.epochs import Epoch, parse_epoch
 from etcd.errors import EtcdUnavailableError
 from etcd.operations import put
+from service.epochs import Epoch
 
 # Seconds from a replica's last keepalive until etcd deletes its receipt.
 LEASE_TTL = 15
@@ -63,8 +63,8 @@ class EpochJoiner:
         if not response.kvs:
             raise EtcdUnavailableError("etcd has no key `epoch` yet: it gets one when an epoch begins")
         stored_epoch = response.kvs[0].value
-        cluster, epoch = Cluster(self._etcd, response.header.cluster_id), parse_epoch(stored_epoch)
-        if epoch.is_format_1:
+        cluster, epoch = Cluster(self._etcd, response.header.cluster_id), keys.epoch_in(stored_epoch)
+        if epoch.format_1:
             migrate_format_1(cluster, stored_epoch)
         elif epoch.restored_view is not None:
             if self.recovery is None or self.recovery.cluster.number != cluster.number:

@@ -17,8 +17,8 @@ from aetcd.rpc import Event, KeyValue
 from counter.protocol import receipts
 from counter.protocol.cluster import Cluster, ReceiptLostError
 from etcd import keys
-from etcd.epochs import Epoch
 from etcd.watch import Revision
+from service.epochs import Epoch
 
 # The most results that are kept, which takes 10 MB. If etcd loses all its data, only those are needed that the restored
 # data lack. Mostly, these are the results of less than a second.

@@ -5,13 +5,12 @@
 | `c/base`      | the total of deleted shards; since the migration, always `taken over`     |
 | `c/s/ID`      | a shard's total and its last batch                                        |
 | `o/ID`        | the shard's owner                                                         |
-| `epoch`       | `N`, or `N E R` while the count was recovered                             |
+| `epoch`       | see `service/epochs.py`                                                   |
 | `count-epoch` | the count epoch, and up to where the last restore had recovered the count |
 
-Replicas of the old release may still be counting. To stop them, `epoch` is first set to `N C 000`. They take this for a
-recovery, but can never complete it, because they compare the value with the same numbers written without the extra
-zeros. Within a second they have stopped. The shards must stay until then: a replica that got no answer for a batch and
-finds its shard gone reports the batch as not counted.
+Replicas of the old release may still be counting. To stop them, `epoch` is first set to the state STOPPING. Within a
+second they have stopped. The shards must stay until then: a replica that got no answer for a batch and finds its shard
+gone reports the batch as not counted.
 
 `c/base` must stay permanently: without it, an old replica that hung during the migration would count from 1 afterwards.
 The results of keys have the same format as today.
@@ -23,14 +22,13 @@ from aetcd.rpc import TxnRequest
 
 from counter.protocol.cluster import Cluster
 from etcd import keys
-from etcd.epochs import Epoch
 from etcd.operations import delete, delete_prefix, get, get_prefix, has_value, put, unchanged_since
+from service.epochs import Epoch, Format1, count_epoch_of_format_1
 
 _COUNT_PREFIX = b"c/"
 _BASE = b"c/base"
 _COUNT_EPOCH = b"count-epoch"
 _MIGRATED = b"taken over"
-_STOPPING_SUFFIX = b" 000"
 
 # Seconds to wait for replicas of the old release. They need half as long to stop.
 _STOP_SECONDS = 2.0
@@ -43,7 +41,8 @@ def migrate_format_1(cluster: Cluster, stored_epoch: bytes) -> None:
 
     Raises ReceiptLostError and EtcdError.
     """
-    if stored_epoch.endswith(_STOPPING_SUFFIX):
+    epoch = keys.epoch_in(stored_epoch)
+    if epoch.format_1 is Format1.STOPPING:
         time.sleep(_STOP_SECONDS)
     epoch_unchanged = has_value(keys.EPOCH, stored_epoch)
     response = cluster.transact(
@@ -54,14 +53,13 @@ def migrate_format_1(cluster: Cluster, stored_epoch: bytes) -> None:
     shards, count_epochs = (part.response_range.kvs for part in response.responses)
     if any(pair.value == _MIGRATED for pair in shards):
         return  # another replica was quicker
-    number, *more_numbers = map(int, stored_epoch.split())
-    if not more_numbers:
-        count_epoch = int(count_epochs[0].value.split()[0]) if count_epochs else number
-        stop = put(keys.EPOCH, b"%d %d%s" % (number, count_epoch, _STOPPING_SUFFIX))
+    if epoch.format_1 is Format1.COMPLETE:
+        count_epoch = count_epoch_of_format_1(epoch.number, count_epochs[0].value if count_epochs else b"")
+        stop = put(keys.EPOCH, Epoch(epoch.number, count_epoch, format_1=Format1.STOPPING).encode())
         cluster.transact(TxnRequest(compare=[epoch_unchanged], success=[stop]))
         return
     # If the count was being recovered, values that only the old replicas knew may be missing.
-    count_epoch = more_numbers[0] if stored_epoch.endswith(_STOPPING_SUFFIX) else number
+    count_epoch = epoch.number if epoch.format_1 is Format1.RECOVERING else epoch.count_epoch
     newest_revision = max((int(pair.mod_revision) for pair in shards), default=0)
     total = sum(int(pair.value.split()[0]) for pair in shards)
     cluster.transact(
@@ -69,7 +67,7 @@ def migrate_format_1(cluster: Cluster, stored_epoch: bytes) -> None:
             compare=[epoch_unchanged, unchanged_since(newest_revision, _COUNT_PREFIX)],
             success=[
                 *([put(keys.total_key(""), str(total).encode())] if total else []),
-                put(keys.EPOCH, Epoch(number, count_epoch).encode()),
+                put(keys.EPOCH, Epoch(epoch.number, count_epoch).encode()),
                 put(_BASE, _MIGRATED),
                 *map(delete_prefix, (b"c/s/", b"o/")),
                 delete(_COUNT_EPOCH),

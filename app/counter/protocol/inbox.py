@@ -1,7 +1,6 @@
 """Increments that clients wait for, and the inbox in which they and other replicas' batches wait to be counted."""
 
 import threading
-import time
 from collections import deque
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
@@ -98,20 +97,22 @@ class PeerBatch:
     """A batch that another replica has sent, and its outcome, or the error that kept this replica from learning it."""
 
     batch: Batch
-    outcome: Future[BatchOutcome | None]
+    outcome: Future[BatchOutcome]
 
 
 class Inbox:
-    """The increments and peer batches that wait to be counted. Any thread may add some, but only one may take them."""
+    """The increments and peer batches that wait to be counted. Any thread may add some, but only one may take them.
+
+    Attributes:
+        has_overflow: Whether more increments waited than fit into the last batch.
+    """
 
     def __init__(self) -> None:
         self._increments: deque[PendingIncrement] = deque()
         self._peer_batches: deque[PeerBatch] = deque()
         self._condition = threading.Condition()
-        self._taken_count = 0  # how many increments and peer batches were taken for the last transaction
-        self._has_overflow = False  # whether more increments waited than fit into the last transaction
-        self._client_count = 1  # how many clients were in the last transaction, or waited meanwhile
-        self._min_waiting = 1  # how many must wait before the thread that takes them wakes up
+        self._awaited_count = 1  # by the thread in `wait`
+        self.has_overflow = False
 
     def __len__(self) -> int:
         return len(self._increments) + len(self._peer_batches)
@@ -121,7 +122,7 @@ class Inbox:
             self._increments.append(increment)
             self._notify()
 
-    def submit_batch(self, batch: Batch) -> Future[BatchOutcome | None]:
+    def submit_batch(self, batch: Batch) -> Future[BatchOutcome]:
         """Add another replica's batch. Returns its outcome."""
         peer_batch = PeerBatch(batch, Future())
         with self._condition:
@@ -168,7 +169,7 @@ class Inbox:
                     written_keys |= new_keys
                     taken.append(increment)
             self._increments = deque(remaining)
-            self._taken_count, self._has_overflow = len(taken), bool(remaining)
+            self.has_overflow = bool(remaining)
         return taken
 
     def take_peer_batches(self, own_batch: Batch | None) -> list[PeerBatch]:
@@ -189,39 +190,23 @@ class Inbox:
                 else:
                     remaining.append(peer_batch)
             self._peer_batches = deque(remaining)
-            self._taken_count += len(taken)
         return taken
 
-    def wait(self, seconds: float) -> bool:
-        """Wait for something to count, until `wake` is called, or for `seconds`. Returns whether there is something."""
-        with self._condition:
-            if not len(self):
-                self._condition.wait(seconds)
-            if not len(self):
-                self._client_count = 1  # the clients of the last batch have not come back
-            return bool(len(self))
+    def wait(self, seconds: float, count: int = 1) -> bool:
+        """Wait until `count` increments and peer batches are here, until `wake` is called, or for `seconds`.
 
-    def count_clients(self) -> None:
-        """Note how many clients `gather` has to wait for.
-
-        Call this when a batch is counted, but before its clients get their values, because most come back at once.
+        Returns whether there is something to count.
         """
         with self._condition:
-            self._client_count = self._taken_count if self._has_overflow else self._taken_count + len(self)
-
-    def gather(self, seconds: float) -> None:
-        """Wait until all these clients have come back, for `seconds` at most."""
-        with self._condition:
-            self._min_waiting = self._client_count
-            deadline = time.monotonic() + seconds
-            while len(self) < self._min_waiting and (seconds_left := deadline - time.monotonic()) > 0:
-                self._condition.wait(seconds_left)
-            self._min_waiting = 1
+            if len(self) < count:
+                self._awaited_count = count
+                self._condition.wait(seconds)
+            return bool(len(self))
 
     def wake(self) -> None:
         with self._condition:
             self._condition.notify_all()
 
     def _notify(self) -> None:
-        if len(self) >= self._min_waiting:
+        if len(self) >= self._awaited_count:
             self._condition.notify()

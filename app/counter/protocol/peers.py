@@ -1,4 +1,4 @@
-"""The connections on which replicas send their batches to the one that commits for all.
+"""The connections on which replicas send their batches to the committer.
 
 This is the replica with the oldest receipt. A batch is one line of JSON, and so is its outcome.
 
@@ -19,7 +19,7 @@ from contextlib import suppress
 from io import BufferedRWPair
 
 from counter.protocol.cluster import ReceiptLostError
-from counter.protocol.commit import Batch, BatchOutcome, Increment
+from counter.protocol.commit import Batch, BatchOutcome, Blocked, Counted, Increment, ReceiptGone
 from etcd.errors import EtcdError, EtcdUnavailableError
 from service.sockets import listen
 from service.tls import COUNTER_ROLE, CertificateError, Identity, check_role, tls_error_text
@@ -41,7 +41,7 @@ _HANDSHAKE_TIMEOUT = 5.0
 
 
 class PeerClient:
-    """A connection to the replica that commits for all. For use by one thread."""
+    """A connection to the committer. For use by one thread."""
 
     def __init__(self, identity: Identity | None) -> None:
         """`identity` is this replica's own, for TLS, or None if replicas don't use TLS."""
@@ -51,7 +51,7 @@ class PeerClient:
         self._backoff = _MIN_BACKOFF
         self._backoff_until = 0.0
 
-    def commit(self, address: str, batch: Batch) -> BatchOutcome | None:
+    def commit(self, address: str, batch: Batch) -> BatchOutcome:
         """Have the replica at HOST:PORT commit a batch. Returns the batch's outcome.
 
         Raises LookupError if the batch was not sent, and EtcdUnavailableError if the outcome is unknown.
@@ -66,7 +66,7 @@ class PeerClient:
         try:
             connection.write(encode_batch(batch))
             connection.flush()
-            outcome = parse_outcome(connection.readline())
+            outcome = parse_outcome(connection.readline(), batch)
         except (OSError, ValueError) as error:  # ValueError if the connection was closed, as "" is not JSON
             self._back_off(error)
             raise EtcdUnavailableError(f"{address}: {error}") from error
@@ -114,7 +114,7 @@ class PeerServer(socketserver.ThreadingTCPServer):
     def __init__(
         self,
         port: int,
-        submit_batch: Callable[[Batch], Future[BatchOutcome | None]],
+        submit_batch: Callable[[Batch], Future[BatchOutcome]],
         identity: Identity | None = None,
         listen_ip: str = "",
     ) -> None:
@@ -163,7 +163,7 @@ class _Handler(socketserver.StreamRequestHandler):
                         line[:100],
                     )
                     return
-                self.wfile.write(encode_outcome(self.server.submit_batch(batch).result(PEER_TIMEOUT)))
+                self.wfile.write(encode_outcome(self.server.submit_batch(batch).result(PEER_TIMEOUT), batch))
 
     def _is_replica(self, connection: ssl.SSLSocket) -> bool:
         try:
@@ -201,20 +201,26 @@ def parse_batch(line: bytes) -> Batch:
     return Batch(receipt, revision, counted - sum(each.by for each in increments), increments)
 
 
-def encode_outcome(outcome: BatchOutcome | None) -> bytes:
-    if outcome is None:
-        return _line(None)
-    blocking_keys = {key.hex(): value.hex() for key, value in outcome.blocking_keys.items()}
-    return _line([outcome.receipt_revision, outcome.previous_totals, blocking_keys, outcome.is_only_batch])
+def encode_outcome(outcome: BatchOutcome, batch: Batch) -> bytes:
+    """Encode a batch's outcome as all releases do: the receipt's revision, totals, blocking keys, `is_only_batch`."""
+    match outcome:
+        case Counted(revision, previous_totals, is_only_batch):
+            return _line([revision, previous_totals, {}, is_only_batch])
+        case Blocked(blocking_keys):
+            encoded_keys = {key.hex(): value.hex() for key, value in blocking_keys.items()}
+            return _line([batch.receipt_revision, {}, encoded_keys, False])
+        case ReceiptGone():
+            return _line(None)
 
 
-def parse_outcome(line: bytes) -> BatchOutcome | None:
+def parse_outcome(line: bytes, batch: Batch) -> BatchOutcome:
     fields = json.loads(line)
     if fields is None:
-        return None
+        return ReceiptGone()
     revision, previous_totals, encoded_keys, is_only_batch = fields
-    blocking_keys = {bytes.fromhex(key): bytes.fromhex(value) for key, value in encoded_keys.items()}
-    return BatchOutcome(revision, previous_totals, blocking_keys, is_only_batch)
+    if revision == batch.receipt_revision:
+        return Blocked({bytes.fromhex(key): bytes.fromhex(value) for key, value in encoded_keys.items()})
+    return Counted(revision, previous_totals, is_only_batch)
 
 
 def _line(content: object) -> bytes:

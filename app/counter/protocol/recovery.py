@@ -17,8 +17,8 @@ from counter.protocol.cluster import Cluster
 from counter.protocol.commit import MAX_OPERATIONS
 from counter.protocol.epoch_state import EpochState
 from etcd import keys
-from etcd.epochs import Epoch, View
 from etcd.operations import delete_prefix, get, has_value, prefix_request, put, unchanged, unchanged_since
+from service.epochs import FIRST_EPOCH, Epoch, View
 
 _log = logging.getLogger(__name__)
 
@@ -102,7 +102,7 @@ class Recovery:
             self._newest_revision, self._last_merge_at = newest_revision, time.monotonic()
         views = [parse_view(pair.value) for pair in pairs if pair.value]
         # The first epoch is a recovery, too. Usually no replica knows anything, but all other data may have been lost.
-        is_new = self._epoch.number == keys.FIRST_EPOCH and not views
+        is_new = self._epoch.number == FIRST_EPOCH and not views
         is_complete = is_new or has_all_values(self._epoch.number, self._restored, views)
         if time.monotonic() - self._last_merge_at < (MERGE_TIMEOUT if is_complete else HUNG_REPLICA_TIMEOUT):
             return

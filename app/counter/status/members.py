@@ -5,9 +5,6 @@ from dataclasses import dataclass
 
 from etcd.status import Status
 
-# A ready member lacks at most this many entries of the Raft log.
-_MAX_ENTRIES_BEHIND = 5000
-
 
 @dataclass(frozen=True)
 class MemberStatus:
@@ -35,17 +32,12 @@ def member_statuses(statuses: Mapping[str, Status | None]) -> list[MemberStatus]
 
     Only a comparison of their Raft logs shows which members are ready.
     """
-    # Each epoch is a cluster of its own, with its own Raft log. A member that comes back with data of an earlier epoch
-    # may have a far higher index than the members that serve now.
-    newest_index: dict[int, int] = {}  # index in the Raft log, by cluster
-    for answer in filter(None, statuses.values()):
-        newest_index[answer.cluster] = max(answer.raft_index, newest_index.get(answer.cluster, 0))
     members = []
     for name, status in statuses.items():
         if status is None:
             members.append(MemberStatus(name))
             continue
-        ready = status.leader != 0 and newest_index[status.cluster] - status.raft_index <= _MAX_ENTRIES_BEHIND
+        ready = status.leader != 0 and status.is_in_sync(filter(None, statuses.values()))
         votes = ready and not status.is_learner
         members.append(MemberStatus(name, ready, votes, status.is_leader, status.revision, status.sizes.in_use))
     return members

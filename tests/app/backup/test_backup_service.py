@@ -18,11 +18,11 @@ from backup.problems import SnapshotError
 from backup.service import Backup
 from backup.settings import Settings
 from etcd.endpoints import Endpoint
-from etcd.epochs import Epoch
 from etcd.errors import EtcdUnavailableError
 from etcd.keys import EPOCH
 from member import journal
-from tests.app.counter.waiting import wait_until
+from service.epochs import Epoch
+from tests.waiting import wait_until
 
 
 class Member:

@@ -3,7 +3,7 @@ import threading
 from controller import waiting_members as module
 from controller.waiting_members import WaitingMembers
 from member.messages import Report, Start, Wait
-from tests.app.counter.waiting import wait_until
+from tests.waiting import wait_until
 
 REPORT = Report(1, "pod-1")
 

@@ -5,7 +5,7 @@ import pytest
 from counter.metrics import Metrics
 from counter.replica import Replica
 from etcd import keys
-from etcd.epochs import Epoch
+from service.epochs import Epoch
 from tests.app.counter.replica_settings import SETTINGS
 
 

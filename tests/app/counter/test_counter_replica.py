@@ -18,7 +18,7 @@ from etcd.errors import EtcdUnavailableError
 from etcd.keys import EPOCH, result_key, total_key
 from tests.app.counter.in_memory_etcd import Snapshot
 from tests.app.counter.replica_settings import SETTINGS
-from tests.app.counter.waiting import wait_until
+from tests.waiting import wait_until
 
 
 @pytest.fixture

@@ -6,9 +6,9 @@ import pytest
 
 from service.tls import Identity
 from service.tls_proxy import start_tls_proxy
-from tests.app.counter.waiting import wait_until
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.app.identities import Flaw
+from tests.waiting import wait_until
 
 # The address at which others reach this pod. The server behind the proxy listens at 127.0.0.1.
 POD_IP = "127.0.0.2"

@@ -1,39 +1,44 @@
 import json
-from collections.abc import Mapping
-from typing import Any
 
 import falcon
 
 from counter.http import parameters
-from counter.http.access import CounterSet
+from counter.http.access import Clients, CounterSet
 from counter.http.responses import result
-from counter.http.wsgi import CLIENT, PENDING
+from counter.http.wsgi import PENDING, Environ, Work
 from counter.protocol.queries import TotalsQuery, page_query, total_query
 from counter.replica import Replica
 
 # The number of counters on a page.
 PAGE_SIZE = 1000
 
+_QUERIES = "counter.queries"  # in the WSGI environment
+
 
 class Counters:
     """Returns the names and totals of the counters that a client may read, a page at a time."""
 
-    def __init__(self, replica: Replica) -> None:
+    def __init__(self, replica: Replica, clients: Clients) -> None:
         self._replica = replica
+        self._clients = clients
+
+    def begin_get(self, environ: Environ) -> Work:
+        queries = environ[_QUERIES] = _page_queries(environ, self._clients.identify(environ).readable)
+        return self._replica.fetch(*queries)
 
     def on_get(self, request: falcon.Request, response: falcon.Response) -> None:
         totals_by_query = result(request.env[PENDING])  # it also has the queries of other requests
         totals: dict[str, int | None] = {}
-        for query in page_queries(request.env, request.env[CLIENT].readable):
+        for query in request.env[_QUERIES]:
             totals |= totals_by_query[query]
         page = [{"name": name, "value": totals[name]} for name in sorted(totals)[:PAGE_SIZE]]
         response.set_header("X-Count-Epoch", str(self._replica.count_epoch))
         response.data = json.dumps({"counters": page}).encode()
 
-    on_head = on_get
+    begin_head, on_head = begin_get, on_get
 
 
-def page_queries(environ: Mapping[str, Any], readable: CounterSet) -> list[TotalsQuery]:
+def _page_queries(environ: Environ, readable: CounterSet) -> list[TotalsQuery]:
     """Return a query for each of a client's patterns. Their results begin with the page that the request selects.
 
     If one query read all counters, and the others were dropped afterwards, any page could be short or empty.

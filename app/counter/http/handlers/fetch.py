@@ -2,25 +2,38 @@ from collections.abc import Mapping
 
 import falcon
 
+from counter.http import parameters
+from counter.http.access import Clients
 from counter.http.responses import json_body, respond_with_value, result
-from counter.http.wsgi import PENDING
+from counter.http.wsgi import PENDING, Environ, Work
 from counter.protocol.queries import total_query
 from counter.replica import Replica
 from etcd.keys import repair_hint
+
+_QUERY = "counter.query"  # in the WSGI environment
 
 
 class Fetch:
     """Returns a counter's total, without counting."""
 
-    def __init__(self, replica: Replica, node_and_pod: Mapping[str, str]) -> None:
+    def __init__(self, replica: Replica, clients: Clients, node_and_pod: Mapping[str, str]) -> None:
         self._replica = replica
+        self._clients = clients
         self._node_and_pod = node_and_pod
 
+    def begin_get(self, environ: Environ, name: str = "") -> Work:
+        client = self._clients.identify(environ)
+        parameters.check_name(environ, name)
+        client.require_read(name)
+        query = environ[_QUERY] = total_query(name)
+        return self._replica.fetch(query)
+
     def on_get(self, request: falcon.Request, response: falcon.Response, name: str = "") -> None:
-        total: int | None = result(request.env[PENDING])[total_query(name)].get(name, 0)
+        totals_by_query = result(request.env[PENDING])  # it also has the queries of other requests
+        total: int | None = totals_by_query[request.env[_QUERY]].get(name, 0)
         if total is None:
             raise falcon.HTTPServiceUnavailable(description=repair_hint(name))
         body = json_body(f"count value = {total}", **self._node_and_pod, value=total)
         respond_with_value(request, response, total, body, self._replica.count_epoch)
 
-    on_head = on_get
+    begin_head, on_head = begin_get, on_get

@@ -5,16 +5,24 @@ from functools import cache
 import falcon
 
 from counter.http.responses import json_body, result
-from counter.http.wsgi import PENDING
+from counter.http.wsgi import PENDING, Environ, Work
 
 
 class Healthz:
-    """Returns an error if no quorum of etcd answers, or if the replica is about to stop."""
+    """Returns an error if no quorum of etcd answers, or if the replica is about to stop. It needs no token."""
 
-    def __init__(self, node_and_pod: Mapping[str, str], is_stopping: Callable[[], bool]) -> None:
+    def __init__(
+        self, count_members: Callable[[], Work], node_and_pod: Mapping[str, str], is_stopping: Callable[[], bool]
+    ) -> None:
+        self._count_members = count_members
         self._is_stopping = is_stopping
         # Cached, because the number seldom changes, and encoding takes a tenth of the time for an answer.
         self._body_for = cache(lambda members: json_body(f"etcd members = {members}", **node_and_pod))
+
+    def begin_get(self, _environ: Environ) -> Work:
+        return self._count_members()
+
+    begin_head = begin_options = begin_get
 
     def on_get(self, request: falcon.Request, response: falcon.Response) -> None:
         response.data = self.response_body(request.env[PENDING])

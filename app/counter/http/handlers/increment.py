@@ -1,25 +1,38 @@
 import falcon
 
+from counter.http import parameters
+from counter.http.access import Clients
 from counter.http.responses import UnknownOutcomeError, json_body, respond_with_value, result
-from counter.http.wsgi import CLIENT, PENDING
+from counter.http.wsgi import PENDING, Environ, Work
 from counter.metrics import Metrics
 from counter.protocol.commit import OverLimit
 from counter.protocol.inbox import IncrementFailure, IncrementOutcome
 from counter.replica import Replica
 from etcd.keys import repair_hint
 
+_CLIENT = "counter.client"  # in the WSGI environment
+
 
 class Increment:
-    """Returns the outcome of an increment, which `begin_work` in `api.py` has begun."""
+    """Raises a counter, and returns the increment's value."""
 
-    def __init__(self, replica: Replica, metrics: Metrics) -> None:
+    def __init__(self, replica: Replica, clients: Clients, metrics: Metrics) -> None:
         self._replica = replica
+        self._clients = clients
         self._metrics = metrics
+
+    def begin_get(self, environ: Environ, name: str = "") -> Work:
+        client = environ[_CLIENT] = self._clients.identify(environ)
+        parameters.check_name(environ, name)
+        client.require_count(name)
+        parameters.reject_prefetch(environ)
+        by, limit = parameters.by(environ), parameters.limit(environ)
+        return self._replica.increment(name, by, parameters.key(environ), limit)
 
     def on_get(self, request: falcon.Request, response: falcon.Response, **_name: str) -> None:
         increment = request.env[PENDING]
         outcome: IncrementOutcome = result(increment)
-        self._metrics.increment_answered(outcome, request.env[CLIENT].name)
+        self._metrics.increment_answered(outcome, request.env[_CLIENT].name)
         if isinstance(outcome, IncrementFailure):
             raise _http_error(outcome, increment.name, is_etcd_full=self._replica.is_etcd_full)
         if isinstance(outcome, OverLimit):
@@ -31,7 +44,7 @@ class Increment:
             body = b'{"content": "count value = %d", "message": "Status OK", "value": %d}' % (outcome, outcome)
         respond_with_value(request, response, outcome, body, self._replica.count_epoch)
 
-    on_post = on_get
+    begin_post, on_post = begin_get, on_get
 
 
 class OverLimitError(falcon.HTTPPreconditionFailed):

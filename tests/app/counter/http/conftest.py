@@ -5,7 +5,7 @@ import pytest
 
 from counter.coalesced_read import CoalescedRead
 from counter.http.access import Clients
-from counter.http.api import Dependencies, begin_work, create_app
+from counter.http.api import Dependencies, create_app
 from counter.http.wsgi import ARRIVED, PENDING
 from counter.metrics import Metrics
 from tests.app.counter.http.validating_client import ValidatingClient
@@ -40,7 +40,7 @@ def client(dependencies):
     app = create_app(dependencies)
 
     def call_app(environ, start_response):
-        extra_environ = {ARRIVED: time.monotonic(), PENDING: begin_work(dependencies, environ)}
-        return app(environ | extra_environ, start_response)
+        extra_environ = {ARRIVED: time.monotonic(), PENDING: app.begin_work(environ)}
+        return app.answer(environ | extra_environ, start_response)
 
     return ValidatingClient(call_app)

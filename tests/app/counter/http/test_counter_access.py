@@ -4,7 +4,6 @@ import http.client
 import json
 import threading
 from dataclasses import replace
-from functools import partial
 from unittest.mock import Mock
 
 import pytest
@@ -12,11 +11,11 @@ from falcon.inspect import inspect_routes
 from prometheus_client import generate_latest
 
 from counter.http.access import Clients, parse_clients, token_hash
-from counter.http.api import begin_work, create_app
+from counter.http.api import create_app
 from counter.http.handlers import counters
 from counter.http.server import Server
 from service.sockets import listen
-from tests.app.counter.waiting import TIMEOUT
+from tests.waiting import TIMEOUT
 
 # Each client's token is its name.
 RIGHTS = {
@@ -65,7 +64,7 @@ def etcd_calls(dependencies):
 @pytest.fixture
 def send(dependencies):
     """Return a function that sends a request, and returns the response. All requests share one connection."""
-    server = Server(create_app(dependencies), partial(begin_work, dependencies), listen(0), threading.Event())
+    server = Server(create_app(dependencies), listen(0), threading.Event())
     threading.Thread(target=server.run, daemon=True).start()
     connection = http.client.HTTPConnection("127.0.0.1", server.port, timeout=TIMEOUT)
 
@@ -83,7 +82,7 @@ def send(dependencies):
 
 
 def test_every_route_has_a_rule(dependencies):
-    assert {route.path for route in inspect_routes(create_app(dependencies))} == RULES.keys()
+    assert {route.path for route in inspect_routes(create_app(dependencies).answer)} == RULES.keys()
 
 
 @pytest.mark.parametrize("route", RULES)

@@ -10,7 +10,7 @@ from counter.http.api import create_app
 from counter.http.server import Server
 from service.metrics_port import serve_metrics
 from service.sockets import listen
-from tests.app.counter.waiting import wait_until
+from tests.waiting import wait_until
 
 PATHS = ["healthz", "livez", "metrics", "version"]
 
@@ -20,7 +20,7 @@ def client_server(dependencies, monkeypatch):
     """A server for clients that does not run yet, and so seems to hang as soon as the timeout is short enough."""
     monkeypatch.setattr(server, "_HANG_TIMEOUT", 60.0)
     monkeypatch.setattr(server, "_DRAIN_TIME", 0.0)
-    return Server(create_app(dependencies), lambda _: None, listen(0), threading.Event())
+    return Server(create_app(dependencies), listen(0), threading.Event())
 
 
 @pytest.fixture

@@ -8,15 +8,14 @@ import json
 import socket
 import threading
 from contextlib import closing
-from functools import partial
 
 import pytest
 
 from counter.http import server as server_module
-from counter.http.api import begin_work, create_app
+from counter.http.api import create_app
 from counter.http.server import Server
 from service.sockets import listen
-from tests.app.counter.waiting import TIMEOUT
+from tests.waiting import TIMEOUT
 
 HOST = b"Host: a.host\r\n"
 GET = b"GET /increment HTTP/1.1\r\n" + HOST
@@ -120,7 +119,7 @@ def connection(dependencies, stopping, monkeypatch):
     monkeypatch.setattr(server_module, "_CHECK_INTERVAL", 0.01)
     monkeypatch.setattr(server_module, "_DRAIN_TIME", 0.0)
     monkeypatch.setattr(server_module, "_MIN_SHUTDOWN_TIME", 0.0)
-    server = Server(create_app(dependencies), partial(begin_work, dependencies), listen(0), stopping)
+    server = Server(create_app(dependencies), listen(0), stopping)
     thread = threading.Thread(target=server.run)
     thread.start()
     with closing(socket.create_connection(("127.0.0.1", server.port), TIMEOUT)) as connection:

@@ -17,11 +17,11 @@ from counter.http import connection, server
 from counter.http.responses import serialize_error
 from counter.http.server import Server
 from counter.http.telemetry import TelemetryMiddleware
-from counter.http.wsgi import PENDING
+from counter.http.wsgi import PENDING, App
 from counter.metrics import Metrics
 from service.falcon_app import new_app
 from service.sockets import listen
-from tests.app.counter.waiting import TIMEOUT, wait_until
+from tests.waiting import TIMEOUT, wait_until
 
 
 class Quick:
@@ -55,7 +55,7 @@ class RunningServer:
         app = new_app({"/quick": Quick(), "/slow": Slow(), "/large": Large()})
         app.add_middleware(TelemetryMiddleware(self.metrics))
         app.set_error_serializer(serialize_error)
-        self.server = Server(app, self._begin, listener or listen(0), threading.Event())
+        self.server = Server(App(self._begin, app), listener or listen(0), threading.Event())
         self.thread = threading.Thread(target=self.server.run, daemon=True)
         self.thread.start()
 
@@ -170,7 +170,7 @@ def test_client_that_reads_nothing_is_disconnected(running, monkeypatch):
     with pytest.raises(TimeoutError):
         client.connection.sendall(GET % b"/large" * 1_000_000)
     assert running.request("/quick").status_and_body() == (200, b"quick")
-    assert max(len(one._unread) for one in running.server.connections) < 200_000
+    assert max(len(one._reader.unread) for one in running.server.connections) < 200_000
     monkeypatch.setattr(server, "_IDLE_TIMEOUT", 0.1)
     wait_until(lambda: not running.server.connections)
 

@@ -13,16 +13,16 @@ from aetcd.rpc import TxnRequest
 
 from counter.protocol import commit, counting, queries, recovery
 from counter.protocol.cluster import Cluster, ReceiptLostError
-from counter.protocol.commit import Batch, Increment
+from counter.protocol.commit import Batch, Increment, ReceiptGone
 from counter.protocol.counting import CountingLoop
 from counter.protocol.epoch_joiner import EpochJoiner
 from counter.protocol.epoch_state import EpochState, Total
 from counter.protocol.inbox import Inbox
 from counter.protocol.recovery import Recovery
 from etcd import keys
-from etcd.epochs import View
 from etcd.errors import EtcdUnavailableError
 from etcd.operations import put
+from service.epochs import View
 from tests.app.counter.protocol import world
 from tests.app.counter.protocol.world import World
 
@@ -89,7 +89,7 @@ def _resolve_batch_once(self: CountingLoop, batch: object) -> object:
         outcome = self._commit(batch)
     except EtcdUnavailableError as error:
         raise _StillUnknownError from error
-    if outcome is None:
+    if isinstance(outcome, ReceiptGone):
         raise ReceiptLostError
     return outcome
 
@@ -171,7 +171,7 @@ RULES: dict[str, Mutation] = {
     "a commit compares the totals": _without_comparisons("commit", keys.TOTAL_PREFIX),
     "a commit compares that no key has a result": _without_comparisons("commit", keys.RESULT_PREFIX),
     "an increment over its limit raises nothing": _without_limits,
-    "the replica that commits a batch and the batch's owner apply the same limits": _replacing(
+    "the committer and the batch's owner apply the same limits": _replacing(
         counting, "apply_increments", _apply_without_limits
     ),
     "the keys of increments over their limits are compared, too": _without_keys_over_limits,

@@ -69,18 +69,3 @@ def test_outcome_after_timeout_depends_on_what_is_known():
     assert waiting.outcome is IncrementFailure.NOT_COUNTED
     assert {each.outcome for each in (with_key, in_doubt, taken)} == {IncrementFailure.UNKNOWN}
     assert inbox.take_increments() == [in_doubt], "it is sent again, to find out whether it was counted"
-
-
-def test_gathering_ends_with_last_client_or_timeout():
-    inbox = inbox_with(PendingIncrement(), PendingIncrement())
-    inbox.take_increments()
-    for seconds in (0.01, 0.02):
-        threading.Timer(seconds, inbox.add, [PendingIncrement()]).start()
-    inbox.count_clients()
-    inbox.gather(seconds=60)
-    assert len(inbox) == 2
-    inbox.take_increments()
-    inbox.count_clients()
-    inbox.gather(seconds=0.01)
-    threading.Timer(0.01, inbox.add, [PendingIncrement()]).start()
-    assert inbox.wait(60), "after gathering, one increment is enough again"

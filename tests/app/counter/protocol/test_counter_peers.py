@@ -10,14 +10,14 @@ from dataclasses import replace
 import pytest
 
 from counter.protocol import peers
-from counter.protocol.commit import Batch, BatchOutcome, Increment
+from counter.protocol.commit import Batch, Blocked, Counted, Increment, ReceiptGone
 from counter.protocol.peers import PeerClient, PeerServer, encode_batch, parse_batch
 from etcd.errors import EtcdUnavailableError
-from tests.app.counter.waiting import wait_until
 from tests.app.identities import Flaw
+from tests.waiting import wait_until
 
 BATCH = Batch("w/host:1/id", 17, 5, [Increment("", 2), Increment("a"), Increment("", 1, b"k\xff")])
-COUNTED = BatchOutcome(18, {"": 40, "a": 0})
+COUNTED = Counted(18, {"": 40, "a": 0})
 
 
 class FakeInbox:
@@ -59,8 +59,17 @@ def commit(server, identity=None):
         return [peer.commit(f"127.0.0.1:{server.server_address[1]}", BATCH) for _ in range(2)]
 
 
-@pytest.mark.parametrize("outcome", [COUNTED, BatchOutcome(17, blocking_keys={b"k\xff": b"7 2", b"n/": b"\xff"}), None])
-def test_batch_and_outcome_arrive_unchanged(server, inbox, outcome):
+@pytest.mark.parametrize(
+    ("outcome", "in_all_releases"),
+    [
+        (COUNTED, [18, {"": 40, "a": 0}, {}, False]),
+        (Counted(18, {"": 40}, is_only_batch=True), [18, {"": 40}, {}, True]),
+        (Blocked({b"k\xff": b"7 2", b"n/": b"\xff"}), [17, {}, {"6bff": "372032", "6e2f": "ff"}, False]),
+        (ReceiptGone(), None),
+    ],
+)
+def test_batch_and_outcome_arrive_unchanged(server, inbox, outcome, in_all_releases):
+    assert json.loads(peers.encode_outcome(outcome, BATCH)) == in_all_releases
     inbox.outcome = outcome
     assert commit(server) == [outcome] * 2
     assert [peers.encode_batch(batch) for batch in inbox.batches] == [peers.encode_batch(BATCH)] * 2

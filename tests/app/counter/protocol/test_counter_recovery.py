@@ -8,7 +8,7 @@ from counter.protocol.epoch_joiner import LEASE_TTL
 from counter.protocol.epoch_state import EpochState, Total
 from counter.protocol.recovery import Recovery
 from etcd import keys
-from etcd.epochs import Epoch, View, parse_epoch
+from service.epochs import Epoch, View, parse_epoch
 from tests.app.counter.in_memory_etcd import InMemoryEtcd
 
 

@@ -32,11 +32,11 @@ from counter.protocol.inbox import Inbox, IncrementFailure, PendingIncrement
 from counter.protocol.queries import read_totals, total_query
 from counter.protocol.recovery import parse_view
 from etcd import keys
-from etcd.epochs import Epoch, View, parse_epoch
 from etcd.errors import CompactedError, EtcdError, EtcdRefusedError, EtcdUnavailableError
 from etcd.operations import delete_prefix, put
 from member.messages import Begin
 from member.seeding import write_epoch
+from service.epochs import Epoch, View, parse_epoch
 from tests.app.counter.in_memory_etcd import InMemoryEtcd, Snapshot
 
 # The increments of clients: a counter's name, by how much to raise it, an Idempotency-Key, and a limit.
@@ -159,7 +159,7 @@ class Replica:
     # What else the protocol needs
 
     def send(self, batch: Batch) -> Any:
-        """Send a batch to a random replica, because any replica may be mistaken about which one commits for all."""
+        """Send a batch to a random replica, because any replica may be mistaken about which one is the committer."""
         leader = self.world.pick([None, None, *self.world.replicas])
         if leader in (None, self):
             raise LookupError

@@ -13,7 +13,7 @@ from etcd.endpoints import Endpoint
 from etcd.keys import repair_hint, total_key
 from service.metrics_port import serve_metrics
 from tests.app.counter.replica_settings import SETTINGS
-from tests.app.counter.waiting import wait_until
+from tests.waiting import wait_until
 
 
 class FakeStatus:
