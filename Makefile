@@ -32,7 +32,7 @@ AGREED := $(if $(filter 1 yes,$(YES)),--yes)
 help: ## show this list
 	@grep -E '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
 
-run: .venv/bin/python ## start the counter on this machine, without Kubernetes, within a minute (PORT=30180)
+run: .venv/bin/python ## start the counter on this machine, without Kubernetes (PORT=30180)
 	@# The one waits for the network, the other one computes.
 	@$(MAKE) --no-print-directory --jobs=2 .venv/app etcd
 	@PYTHONPATH=app:. $(PYTHON) -m ops.run $${PORT:+--port="$$PORT"}

@@ -20,7 +20,7 @@ import os
 import sys
 import uuid
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 from statistics import median
@@ -128,7 +128,7 @@ def _kill_database(system: System, target: Target) -> str:
 
     Return whether the count is exact, and the longest time without a value.
     """
-    target_system = replace(system, namespace="bench", port=target.port) if target.port else system
+    target_system = system.in_namespace("bench", target.port) if target.port else system
     pod: Pod = target_system.pods(target.database)[0] if target.port else leader(system)
     fetch = target.path.replace("increment", "fetch")
     before = target_system.fetch_total(fetch)

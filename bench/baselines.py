@@ -34,7 +34,7 @@ WORKLOADS = {
 def deploy(system: System) -> None:
     """Build the image, and run all programs in a namespace of their own. Raises CommandError."""
     image = _build(system)
-    baselines_system = replace(system, namespace="bench")
+    baselines_system = system.in_namespace("bench")
     baselines_system.kubectl("create", "namespace", baselines_system.namespace)
     template = string.Template((PROGRAMS / "deployment.yaml").read_text(encoding="utf-8"))
     with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".yaml") as manifests:

@@ -56,7 +56,7 @@ def _members(system: System) -> list[Pod]:
 
 
 def _committer(system: System) -> Pod:
-    """Return the pod of the replica with the oldest receipt, which commits for all."""
+    """Return the pod of the committer, which is the replica with the oldest receipt."""
     oldest_receipt = ("--prefix", "w/", "--sort-by=CREATE", "--order=ASCEND", "--limit=1", "--keys-only")
 
     def find_pod() -> Pod | None:

@@ -14,6 +14,7 @@ import requests
 from local.cluster import binaries
 from local.layout import DEFAULT_SIZE, Layout, find_or_create
 from ops import stack_config
+from ops.target import Target, local_target
 from tools import commands, locks
 from tools.errors import CommandError
 from tools.folders import cache_root
@@ -28,12 +29,24 @@ Pod = dict[str, Any]
 
 @dataclass(frozen=True)
 class System:
-    """A deployed counter on a local cluster. Requests have `token`, unless it is empty."""
+    """The counter that runs at a target, with its node port. Requests have `token`, unless it is empty."""
 
-    layout: Layout
+    target: Target
     port: int
-    namespace: str = "ha-counter"
     token: str = field(default="", repr=False)
+
+    @property
+    def layout(self) -> Layout:
+        assert self.target.layout is not None, "only a local cluster has a layout"
+        return self.target.layout
+
+    @property
+    def namespace(self) -> str:
+        return self.target.namespace
+
+    def in_namespace(self, namespace: str, port: int | None = None) -> "System":
+        """Return what runs in another namespace of the cluster, perhaps with another node port."""
+        return replace(self, target=self.target.in_namespace(namespace), port=port or self.port)
 
     @property
     def headers(self) -> dict[str, str]:
@@ -53,7 +66,7 @@ class System:
     @property
     def nfs(self) -> "System":
         """The same, but with the namespace of the NFS server that keeps the snapshots."""
-        return replace(self, namespace=f"{self.namespace}-nfs")
+        return self.in_namespace(f"{self.namespace}-nfs")
 
     def get(self, path: str) -> requests.Response:
         """Send one request, once, on a new connection, so that kube-proxy picks a pod each time."""
@@ -158,8 +171,8 @@ def temporary_system(cluster: str, nodes: int = DEFAULT_SIZE) -> Iterator[System
             layout = find_or_create(cluster, nodes)
             _run_stack_command(cluster, "up")
             layout.set_environment()
-            config = stack_config.load("bench", {})
-            yield System(layout, int(config["nodePort"]), config["namespace"])
+            target = local_target("bench", layout)
+            yield System(target, int(target.config["nodePort"]))
         finally:
             _run_stack_command(cluster, "destroy", "--yes")
 

@@ -4,7 +4,7 @@ import argparse
 import sys
 
 from ops import stack_config
-from ops.engine.local_engine import LocalEngine
+from ops.engine.builtin_engine import BuiltinEngine
 from tools.arguments import Parser
 from tools.errors import CommandError
 
@@ -18,7 +18,7 @@ def main() -> int:
 
 
 def _run(arguments: argparse.Namespace) -> None:
-    engine = LocalEngine(stack_config.load(arguments.stack, dict(arguments.config)))
+    engine = BuiltinEngine(stack_config.load(arguments.stack, dict(arguments.config)))
     if arguments.command == "up":
         engine.up(dry_run=arguments.dry_run)
     elif arguments.dry_run:

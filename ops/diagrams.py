@@ -16,7 +16,8 @@ from ops import stack_config
 from ops.engine.listing import Listing, list_resources
 from ops.stack_config import PROJECT_FOLDER
 from tools import files
-from tools.errors import CommandError, exit_code
+from tools.arguments import Parser
+from tools.errors import CommandError
 
 # Background and border of each component. The first entry is for all others.
 COLORS = {
@@ -142,4 +143,4 @@ def _graph(title: str, cards: Sequence[str], arrows: Mapping[tuple[str, str], Se
 
 
 if __name__ == "__main__":
-    sys.exit(exit_code(main))
+    sys.exit(Parser(prog="python -m ops.diagrams", description=__doc__).run(lambda _: main()))

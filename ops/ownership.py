@@ -4,14 +4,14 @@ from dataclasses import replace
 
 from ha_counter.ownership import UNKNOWN_OWNER, describe_conflict
 from ops.deployed import retained
-from ops.engine.local_engine import LocalEngine
+from ops.engine.builtin_engine import BuiltinEngine
 from ops.pulumi_cli import PulumiCli
 from ops.stack_config import PROJECT
 from ops.target import Target
 from tools.errors import CommandError
 
 
-def require_ownership(target: Target, engine: LocalEngine | PulumiCli) -> None:
+def require_ownership(target: Target, engine: BuiltinEngine | PulumiCli) -> None:
     """Raise CommandError if another stack owns the namespace."""
     owner = retained.owner(target.kube, target.namespace)
     if owner == UNKNOWN_OWNER and isinstance(engine, PulumiCli):

@@ -15,9 +15,9 @@ from local.cluster import binaries
 from local.cluster.images import DOCKERFILE, dockerfile_image
 from ops.stack_config import PROJECT_FOLDER
 from tools import conda_forge, downloads, etcd_programs, files, go_compiler
+from tools.arguments import Parser
 from tools.commands import run
 from tools.conda_forge import Pin
-from tools.errors import exit_code
 
 if sys.version_info >= (3, 14):
     from compression import zstd
@@ -132,6 +132,13 @@ def _go(folder: Path, *arguments: str) -> str:
     return run([program, *arguments], env=go_compiler.environment(program), cwd=folder)
 
 
+def main() -> int:
+    kinds = {"go": go, "images": images}
+    parser = Parser(prog="python -m ops.patches", description=__doc__)
+    parser.add_argument("command", choices=["outdated", "upgrade"])
+    parser.add_argument("kind", choices=kinds)
+    return parser.run(lambda arguments: kinds[arguments.kind](arguments.command == "upgrade"))
+
+
 if __name__ == "__main__":
-    command, kind = sys.argv[1:]
-    sys.exit(exit_code(lambda: {"images": images, "go": go}[kind](command == "upgrade")))
+    sys.exit(main())

@@ -40,7 +40,8 @@ _SYSTEMS_WITHOUT_NFS = ("Bottlerocket", "K3s")
 def check_config(config: StackConfig) -> None:
     """Have the program read its configuration. Raises CommandError that names all problems.
 
-    If the stack uses Pulumi's environments, nothing is checked, because only the Pulumi CLI can read these.
+    If the stack uses Pulumi's environments, nothing is checked, because only the Pulumi CLI can read these. For the
+    same reason, other checks can't use the program's parsed settings.
     """
     if ENVIRONMENT in config.values:
         return
@@ -139,7 +140,7 @@ def _member_problems(config: StackConfig, kube: Kube) -> Iterator[str]:
 
     The newest increments may be on any of their volumes, so all members must come back.
     """
-    namespace, members = config["namespace"], int(config["etcdMembers"])
+    namespace, members = config["namespace"], config.member_count
     claims = retained.volume_claims(kube, namespace)
     if claims and members != retained.member_count(claims) and not kube.get(retained.stateful_set(namespace)):
         yield (
@@ -170,7 +171,7 @@ def check_nodes_answer(config: StackConfig, kube: Kube) -> None:
 
 
 def check_builder(target: Target) -> None:
-    """Raise CommandError if the local engine can't build images for the nodes. The Pulumi CLI has its own builder."""
+    """Raise CommandError if the built-in engine can't build images for the nodes. Pulumi has its own builder."""
     config = target.config
     if config["imageDelivery"] == "existing":
         return

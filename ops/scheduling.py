@@ -55,7 +55,7 @@ def _makes_nodes_on_demand(nodes: Sequence[Node]) -> bool:
 
 
 def _too_few_nodes(config: StackConfig, usable: Sequence[Node]) -> Iterator[str]:
-    members = int(config["etcdMembers"])
+    members = config.member_count
     if config["spread"] == "required" and members > len(usable):
         yield (
             f"nodes: {len(usable)} can't hold {members} members while spread is 'required': add nodes, or set spread "
@@ -64,7 +64,7 @@ def _too_few_nodes(config: StackConfig, usable: Sequence[Node]) -> Iterator[str]
 
 
 def _no_suitable_nodes(config: StackConfig, usable: Sequence[Node]) -> Iterator[str]:
-    members = int(config["etcdMembers"])
+    members = config.member_count
     if config["nodeSelector"] and not usable:
         yield (
             f"nodes: nodeSelector is {config['nodeSelector']!r}, but no node has these labels and accepts the pods: "
@@ -87,7 +87,7 @@ def _volumes(target: Target) -> tuple[dict[int, Volume], dict[str, Volume]]:
     }.get(config["snapshotVolume"], {})
     members, snapshots = {}, {}
     with suppress(CommandError):  # the user may not read volumes, which belong to no namespace
-        for member in range(int(config["etcdMembers"])):
+        for member in range(config.member_count):
             if volume := volume_of(kube, namespace, f"data-etcd-{member}"):
                 members[member] = volume
         for claim, claim_namespace in snapshot_claims.items():
@@ -99,7 +99,7 @@ def _volumes(target: Target) -> tuple[dict[int, Volume], dict[str, Volume]]:
 def _crowded_volumes(target: Target, volumes: Mapping[int, Volume], nodes: Sequence[Node]) -> Iterator[str]:
     """Yield a problem if volumes keep more members in one zone or on one node than `spread` allows."""
     spread = target.config["spread"]
-    for label, limit in member_limits(spread, int(target.config["etcdMembers"])).items():
+    for label, limit in member_limits(spread, target.config.member_count).items():
         fixed_members = {}
         for member, volume in volumes.items():
             with_access = volume.nodes_with_access(nodes)

@@ -6,13 +6,13 @@ import sys
 from dataclasses import replace
 
 from local.cluster import binaries, cluster, control_plane
-from local.layout import Layout, existing_layout, find_layout
+from local.layout import Layout, find_layout
 from ops import kind, placement, preflight, stack_config
 from ops.deployed import backup, cluster_record, replicas, retained, rollouts
-from ops.engine.local_engine import LocalEngine
+from ops.engine.builtin_engine import BuiltinEngine
 from ops.ownership import reject_other_owner, require_ownership
 from ops.stack_config import ENCRYPTED
-from ops.target import Target, add_arguments, cluster_of, overrides_in, target_of
+from ops.target import Target, add_arguments, cluster_of, config_of, target_of
 from ops.welcome import print_welcome
 from tools.arguments import Parser
 from tools.confirmation import confirm
@@ -20,28 +20,18 @@ from tools.errors import CommandError
 from tools.kube.kube import delete_and_wait
 
 FIRST_TIME = (
-    "The first `make up` builds Kubernetes from source. That takes 8 minutes on two fast cores, and half an hour on "
-    "slow ones. With Docker and kind, `make up STACK=kind` does without. `make run` shows the counter within a minute "
-    "or two, without Kubernetes."
+    "The first `make up` downloads Kubernetes, and compiles etcd and some helpers. That takes 7 minutes on two cores. "
+    "With Docker and kind, `make up STACK=kind` does without. `make run` shows the counter within two minutes, without "
+    "Kubernetes."
 )
 
 
 def up(arguments: argparse.Namespace) -> None:
     """Start the cluster unless the user named its context, deploy the counter, and print its address."""
-    context, cluster_name = cluster_of(arguments)
-    if cluster_name:
-        if not binaries.helper("coredns").exists():
-            print(FIRST_TIME)
-        cluster.up(cluster_name)
-    target = target_of(arguments)
-    if context:
-        preflight.check_registry(target.config)
-        if not arguments.context:
-            kind.up(context, target.config["kubeconfig"])
-    target = _checked_target(target)
+    target = _checked_target(_start_cluster(arguments))
     engine = target.engine(arguments.engine)
     require_ownership(target, engine)
-    if isinstance(engine, LocalEngine):
+    if isinstance(engine, BuiltinEngine):
         preflight.check_builder(target)
     try:
         engine.up()
@@ -60,6 +50,21 @@ def up(arguments: argparse.Namespace) -> None:
     placement.print_warning(target)
 
 
+def _start_cluster(arguments: argparse.Namespace) -> Target:
+    """Start a local cluster, or the kind cluster that the stack's file names. Return the target in any cluster."""
+    context, cluster_name = cluster_of(arguments)
+    if cluster_name:
+        if not binaries.helper("coredns").exists():
+            print(FIRST_TIME)
+        cluster.up(cluster_name)
+        return target_of(arguments)
+    target = target_of(arguments)
+    preflight.check_registry(target.config)
+    if not arguments.context:
+        kind.up(context, target.config["kubeconfig"])
+    return target
+
+
 def preview(arguments: argparse.Namespace) -> None:
     """Print what `up` would change in a running cluster, and change nothing."""
     _checked_target(target_of(arguments)).engine(arguments.engine).preview()
@@ -68,7 +73,7 @@ def preview(arguments: argparse.Namespace) -> None:
 def rotate(arguments: argparse.Namespace) -> None:
     """Replace the certificate authority, and all keys and certificates, without downtime."""
     config = _checked_target(target_of(arguments)).config
-    if config["etcdTls"] != "true":
+    if not config.has_tls:
         raise CommandError(f"stack {arguments.stack!r} has no TLS (`etcdTls`), and so no certificates")
     for authorities in rotation_steps(config["etcdAuthorities"]):
         print(f"etcdAuthorities: {authorities}")
@@ -94,11 +99,10 @@ def down(arguments: argparse.Namespace) -> None:
 
     If possible, a last snapshot is taken first. If only the replicas may know the newest count, the user is asked.
     """
-    _, cluster_name = cluster_of(arguments)
-    if cluster_name and not control_plane.api_server_answers(existing_layout(cluster_name)):
-        cluster.down(existing_layout(cluster_name))
-        return
     target = target_of(arguments, deletes=True)
+    if target.layout is not None and not control_plane.api_server_answers(target.layout):
+        cluster.down(target.layout)
+        return
     preflight.check_nodes_answer(target.config, target.kube)
     has_backup = target.config["snapshotVolume"] != "none"
     is_saved = has_backup and backup.take_last_snapshot(target.kube, target.namespace)
@@ -109,13 +113,18 @@ def down(arguments: argparse.Namespace) -> None:
             arguments.yes,
         )
     target.engine(arguments.engine).down()
-    if layout := target.layout:
-        retained.save_owners(layout, target.kube)
-        serving = target.kube.list("apps/v1", "StatefulSet", selector="app.kubernetes.io/name=etcd")
-        if others := {each["metadata"]["namespace"] for each in serving} - {target.namespace}:
-            _print_cluster_stays(layout, sorted(others))
-        else:
-            cluster.down(layout)
+    if target.layout is not None:
+        _stop_if_unused(target.layout, target)
+
+
+def _stop_if_unused(layout: Layout, target: Target) -> None:
+    """Stop a local cluster unless other deployments run in it."""
+    retained.save_owners(layout, target.kube)
+    serving = target.kube.list("apps/v1", "StatefulSet", selector="app.kubernetes.io/name=etcd")
+    if others := {each["metadata"]["namespace"] for each in serving} - {target.namespace}:
+        _print_cluster_stays(layout, sorted(others))
+    else:
+        cluster.down(layout)
 
 
 def destroy(arguments: argparse.Namespace) -> None:
@@ -124,14 +133,17 @@ def destroy(arguments: argparse.Namespace) -> None:
     A namespace that others created or changed stays, but without the volumes.
     """
     target = target_of(arguments, deletes=True)
-    layout = target.layout
-    others = _other_namespaces(layout, target) if layout else []
-    if layout is None or others:
-        _destroy_in_context(arguments, target)
-        if layout is not None:
-            retained.save_owners(layout, target.kube)
-            _print_cluster_stays(layout, others)
-        return
+    if target.layout is None:
+        _destroy_deployment(arguments, target)
+    elif others := _other_namespaces(target.layout, target):
+        _destroy_deployment(arguments, target)
+        retained.save_owners(target.layout, target.kube)
+        _print_cluster_stays(target.layout, others)
+    else:
+        _destroy_local_cluster(arguments, target, target.layout)
+
+
+def _destroy_local_cluster(arguments: argparse.Namespace, target: Target, layout: Layout) -> None:
     engine, is_running = target.engine(arguments.engine), control_plane.api_server_answers(layout)
     if is_running:
         require_ownership(target, engine)
@@ -175,7 +187,7 @@ def _print_cluster_stays(layout: Layout, others: list[str]) -> None:
     print(f"The local cluster {layout.name} stays: there are other deployments in {', '.join(others)}.")
 
 
-def _destroy_in_context(arguments: argparse.Namespace, target: Target) -> None:
+def _destroy_deployment(arguments: argparse.Namespace, target: Target) -> None:
     kube, context = target.kube, target.config["context"]
     engine = target.engine(arguments.engine)
     require_ownership(target, engine)
@@ -211,14 +223,10 @@ def output(arguments: argparse.Namespace) -> None:
 
 def _check_config(arguments: argparse.Namespace) -> None:
     """Raise CommandError if the configuration is invalid, before a cluster is started, which may take minutes."""
-    context, cluster_name = cluster_of(arguments)
-    overrides = (
-        overrides_in(find_layout(cluster_name) or Layout(cluster_name, 0)) if cluster_name else {"context": context}
-    )
-    config = stack_config.load(arguments.stack, overrides)
+    config = config_of(arguments)
     engine = Target(config, None).engine(arguments.engine, quiet=True)
     unreadable = [key for key, value in config.values.items() if value == ENCRYPTED]
-    if unreadable and isinstance(engine, LocalEngine):
+    if unreadable and isinstance(engine, BuiltinEngine):
         raise CommandError(
             f"Pulumi.{arguments.stack}.yaml has {', '.join(unreadable)}, which only the Pulumi CLI can read"
         )
@@ -234,11 +242,7 @@ def _checked_target(target: Target) -> Target:
         print(f"warning: {warning}", file=sys.stderr)
     # A previous version created members without TLS, and their URLs can't change.
     members_config = target.kube.get(retained.members_config(target.namespace))
-    if (
-        target.config["etcdTls"] != "true"
-        or members_config is None
-        or members_config["data"]["endpoints"].startswith("https:")
-    ):
+    if not target.config.has_tls or members_config is None or members_config["data"]["endpoints"].startswith("https:"):
         return target
     print("etcd goes on without TLS, as it was created; docs/security.md shows how to change that")
     config = stack_config.load(target.config.stack, {**target.config.overrides, "etcdTls": "false"})

@@ -57,6 +57,14 @@ class StackConfig:
         """The file where `ENGINE=local` keeps the stack's keys and certificates."""
         return _certificates_file_of(self.state_file)
 
+    @property
+    def member_count(self) -> int:
+        return int(self["etcdMembers"])
+
+    @property
+    def has_tls(self) -> bool:
+        return self["etcdTls"] == "true"
+
     def locked(self) -> AbstractContextManager[None]:
         """Lock the stack, so that one run at a time changes it.
 

@@ -3,7 +3,7 @@
 import argparse
 import os
 import shlex
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
@@ -12,7 +12,7 @@ from docker.context import ContextAPI
 from local.layout import DEFAULT_NAME, Layout, existing_layout, find_layout
 from local.machine import daemons
 from ops import pulumi_cli, stack_config
-from ops.engine.local_engine import LocalEngine
+from ops.engine.builtin_engine import BuiltinEngine
 from ops.kind import KIND_PREFIX
 from ops.pulumi_cli import PulumiCli
 from ops.stack_config import StackConfig
@@ -37,6 +37,11 @@ class Target:
             daemons.require_running(self.layout)
         return Kube(self.config["context"], self.config["kubeconfig"])
 
+    def in_namespace(self, namespace: str) -> "Target":
+        """Return the same cluster and stack, but with another namespace."""
+        values = {**self.config.values, f"{stack_config.PROJECT}:namespace": namespace}
+        return Target(replace(self.config, values=values), self.layout)
+
     def make_command(self, *words: str) -> str:
         """Return the complete `make` command for this stack and cluster, for people to type."""
         cluster = f"CLUSTER={self.layout.name}" if self.layout else f"CONTEXT={self.config['context']}"
@@ -50,7 +55,7 @@ class Target:
         kubeconfig = ["--kubeconfig", str(Path(file).expanduser())] if file else []
         return shlex.join(["kubectl", *kubeconfig, "--context", self.config["context"], *words])
 
-    def engine(self, choice: str, *, quiet: bool = False) -> LocalEngine | PulumiCli:
+    def engine(self, choice: str, *, quiet: bool = False) -> BuiltinEngine | PulumiCli:
         """Return the engine that the user chose, or the one that made the deployment, or Pulumi's if it is installed.
 
         Unless `quiet`, print which one it is, and why.
@@ -68,7 +73,7 @@ class Target:
         if not quiet:
             print(f"engine: {f'local ({reason})' if reason else executable}", flush=True)
         if executable is None or reason:
-            return LocalEngine(self.config)
+            return BuiltinEngine(self.config)
         return PulumiCli(executable, self.config)
 
 
@@ -107,14 +112,23 @@ def _reject_ambiguous_cluster(stack: str, context: str) -> None:
         )
 
 
-def overrides_in(layout: Layout) -> dict[str, str]:
-    """Return the values that every stack has in a local cluster."""
-    return {
-        "context": layout.name,
-        "kubeconfig": "",  # the variable KUBECONFIG leads to it
-        "registry": layout.registry,
-        "nodeNetworks": str(layout.node_network),
-    }
+def local_target(stack: str, layout: Layout) -> Target:
+    """Return a stack in a local cluster, which sets some of the stack's values."""
+    return Target(_local_config(stack, layout.name, layout.registry, str(layout.node_network)), layout)
+
+
+def _local_config(stack: str, cluster_name: str, registry: str = "localhost", node_networks: str = "") -> StackConfig:
+    # The variable KUBECONFIG leads to the cluster.
+    overrides = {"context": cluster_name, "kubeconfig": "", "registry": registry, "nodeNetworks": node_networks}
+    return stack_config.load(stack, overrides)
+
+
+def config_of(arguments: argparse.Namespace) -> StackConfig:
+    """Return the config that those options choose, to check it. Their cluster need not exist yet."""
+    context, cluster_name = cluster_of(arguments)
+    if context:
+        return stack_config.load(arguments.stack, {"context": context})
+    return _local_config(arguments.stack, cluster_name)
 
 
 def target_of(arguments: argparse.Namespace, *, deletes: bool = False) -> Target:
@@ -130,7 +144,7 @@ def target_of(arguments: argparse.Namespace, *, deletes: bool = False) -> Target
         # Pulumi's provider and Syft ignore Docker's contexts, which may lead to Colima's engine or to a rootless one.
         if host := ContextAPI.kwargs_from_context().get("base_url"):
             os.environ.setdefault("DOCKER_HOST", host)
-        return Target(stack_config.load(arguments.stack, {"context": context}), None)
+        return Target(config_of(arguments), None)
     layout = existing_layout(cluster_name)
     layout.set_environment()
-    return Target(stack_config.load(arguments.stack, overrides_in(layout)), layout)
+    return local_target(arguments.stack, layout)

@@ -13,9 +13,9 @@ from local import layout
 from local.layout import Layout
 from local.machine import daemons
 from ops import stack_config
-from ops.engine import local_engine
+from ops.engine import builtin_engine
+from ops.engine.builtin_engine import BuiltinEngine
 from ops.engine.listing import list_resources
-from ops.engine.local_engine import LocalEngine
 from ops.stack_config import StackConfig
 from tests.ops.engine.small_programs import run_isolated
 from tests.quick_runs import quick_runs  # noqa: F401
@@ -86,7 +86,7 @@ def is_reserved(name):
 def kube(monkeypatch):
     """Return the cluster that the engine deploys to."""
     fake = InMemoryKube()
-    monkeypatch.setattr(local_engine, "Kube", lambda *_: fake)
+    monkeypatch.setattr(builtin_engine, "Kube", lambda *_: fake)
     return fake
 
 
@@ -110,7 +110,7 @@ def up(kube, engine):
     """Deploy with `kube` and `engine`. Returns the outputs."""
 
     def up(config):
-        run_isolated(LocalEngine(config).up)
+        run_isolated(BuiltinEngine(config).up)
         return json.loads(config.state_file.read_text())["outputs"]
 
     return up
@@ -122,7 +122,7 @@ def preview(kube, engine):
 
     def preview(config):
         with contextlib.redirect_stdout(io.StringIO()) as printed:
-            run_isolated(LocalEngine(config).preview)
+            run_isolated(BuiltinEngine(config).preview)
         return [line for line in printed.getvalue().splitlines() if not line.endswith(" ...")]
 
     return preview

@@ -1,6 +1,6 @@
 """The parts that all commands share: files, locks, progress, questions, other programs, Docker and Kubernetes.
 
-Apart from etcd's programs, nothing here depends on what is deployed.
+Apart from etcd's programs and the advice in errors, nothing here depends on what is deployed.
 """
 
 import sys

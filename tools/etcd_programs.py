@@ -9,8 +9,9 @@ from pathlib import Path
 
 from service import versions
 from tools import go_compiler, go_module
+from tools.arguments import Parser
 from tools.commands import find_installed
-from tools.errors import CommandError, exit_code, safe_print
+from tools.errors import CommandError, safe_print
 from tools.go_module import GoModule, Progress
 
 # The first version that has all flags with which members are started.
@@ -56,4 +57,4 @@ def build(source: Path = MODULE, progress: Progress = _print_state) -> Path:
 
 
 if __name__ == "__main__":
-    sys.exit(exit_code(lambda: 0 if ensure_etcd() else 1))
+    sys.exit(Parser(prog="python -m tools.etcd_programs", description=__doc__).run(lambda _: 0 if ensure_etcd() else 1))

@@ -12,7 +12,7 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 
 import requests
@@ -23,7 +23,6 @@ from chaos.faults import leader
 from chaos.history import answered, examine, longest_gap
 from chaos.system import System
 from local.cluster import binaries
-from local.layout import Layout
 from ops.deployed import cluster_record
 from ops.deployed.address import answering_address
 from ops.target import add_arguments, target_of
@@ -60,12 +59,9 @@ def _run(arguments: argparse.Namespace) -> None:
     os.environ["PATH"] += f":{binaries.kubernetes('kubectl').parent}"  # for machines that have no kubectl
     if kubeconfig := target.config["kubeconfig"]:
         os.environ["KUBECONFIG"] = str(Path(kubeconfig).expanduser())
-    kubectl_options = f"--namespace {namespace}"
-    if target.layout is None:  # the kubeconfig of a local cluster has only one context
-        kubectl_options = f"--context {shlex.quote(context)} {kubectl_options}"
     token = os.environ.get("COUNTER_TOKEN", "").strip()
     with nullcontext(port) if host else tunnel(kube, namespace, "counter", 8080) as port:
-        system = DeployedSystem(port, namespace, token, host=host or LOCALHOST, kubectl_options=kubectl_options)
+        system = DeployedSystem(target, port, token, host=host or LOCALHOST)
         _require_rights(system)
         tour = Tour(system, waits=not arguments.yes)
         tour.play()
@@ -86,11 +82,15 @@ def _require_rights(system: System) -> None:
 
 @dataclass(frozen=True, kw_only=True)
 class DeployedSystem(System):
-    """The counter in a cluster of any kind, at one address. kubectl finds it with `kubectl_options`."""
+    """The counter in a cluster of any kind, at one address, and with the kubectl on PATH."""
 
-    layout: Layout = field(init=False)  # only a local cluster has one
     host: str
-    kubectl_options: str
+
+    @property
+    def kubectl_options(self) -> str:
+        """The options with which kubectl finds the counter. The kubeconfig of a local cluster has only one context."""
+        context = [] if self.target.layout else ["--context", self.target.config["context"]]
+        return shlex.join([*context, "--namespace", self.namespace])
 
     @property
     def addresses(self) -> list[str]:

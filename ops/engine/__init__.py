@@ -1,1 +1,1 @@
-"""The Pulumi program without the Pulumi CLI: `local_engine` deploys it, and `listing` only lists its resources."""
+"""The Pulumi program without the Pulumi CLI: `builtin_engine` deploys it, and `listing` only lists its resources."""

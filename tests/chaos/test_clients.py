@@ -11,6 +11,7 @@ from chaos.clients import incrementing
 from chaos.history import answered, examine
 from chaos.system import System
 from local.layout import Layout
+from ops.target import local_target
 from tools.waiting import wait_for
 
 
@@ -58,7 +59,7 @@ def system(monkeypatch):
         server.daemon_threads = True
         threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01}, daemon=True).start()
         monkeypatch.setattr(System, "addresses", ["127.0.0.1", "127.0.0.1"])
-        yield System(Layout("none", 0), server.server_port)
+        yield System(local_target("dev", Layout("none", 0)), server.server_port)
         server.shutdown()
 
 

@@ -9,7 +9,7 @@ from kubernetes.client.exceptions import ApiException
 
 from ha_counter.kubeconfig import KubeconfigClient
 from ops import stack_config
-from ops.engine.local_engine import LocalEngine
+from ops.engine.builtin_engine import BuiltinEngine
 from ops.target import Target
 from tests.control_plane.control_plane import CONTEXT
 from tests.control_plane.kubelets import Kubelets, Pod
@@ -59,7 +59,7 @@ class Stack:
     def up(self, **settings: str) -> None:
         """Do what `make up` does with these settings changed. Returns when all pods are ready."""
         self._settings |= settings
-        run_isolated(LocalEngine(stack_config.load("dev", self._settings)).up)
+        run_isolated(BuiltinEngine(stack_config.load("dev", self._settings)).up)
 
     def apply(self, **settings: str) -> None:
         """Do what `make up` does, but wait for no pod."""

@@ -11,7 +11,7 @@ import yaml
 from ops import stack as commands
 from ops import stack_config
 from ops.deployed import backup, cluster_record, replicas
-from ops.engine.local_engine import LocalEngine
+from ops.engine.builtin_engine import BuiltinEngine
 from tests.control_plane.control_plane import CONTEXT
 from tests.docs.pages import ROOT
 from tests.ops.engine.small_programs import run_isolated
@@ -41,7 +41,7 @@ def make(new_stack, tmp_path, monkeypatch, capsys):
         (tmp_path / f"Pulumi.{stack}.yaml").write_text(yaml.safe_dump({"config": settings | changes}))
         if command == "program":
             try:
-                return run_isolated(LocalEngine(stack_config.load(stack, {})).up) or ""
+                return run_isolated(BuiltinEngine(stack_config.load(stack, {})).up) or ""
             except CommandError as error:
                 return str(error)
         options = [f"--stack={stack}", f"--context={CONTEXT}", "--engine=local"]

@@ -6,7 +6,7 @@ from unittest.mock import patch
 
 import pytest
 
-from ops.engine.local_engine import LocalEngine
+from ops.engine.builtin_engine import BuiltinEngine
 from tests.ops.engine.small_programs import run_isolated
 from tools.kube.kube import Kube
 
@@ -61,7 +61,7 @@ def test_preview_succeeds_and_keeps_the_strategy(old_stack, capsys, operation):
     ]
     old_stack.kubectl("patch", "statefulset/etcd", "--type=json", f"--patch={json.dumps(change)}")
 
-    run_isolated(LocalEngine(old_stack.target().config).preview)
+    run_isolated(BuiltinEngine(old_stack.target().config).preview)
 
     assert "OnDelete" in capsys.readouterr().out
     assert strategy(old_stack) == before

@@ -3,13 +3,13 @@
 import fcntl
 import os
 import sys
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from chaos.system import System
 from local.layout import STATE_ROOT, find_layout
+from ops.target import local_target
 from tests.e2e import browser
 from tests.e2e.commands import CHECKOUT, make, run
 from tests.e2e.host import differences, host_state
@@ -77,13 +77,13 @@ def up_output(host_before):
 @pytest.fixture(scope="session")
 def system(up_output):
     layout = find_layout(CLUSTER)
-    return System(layout, port=int(make("output", CLUSTER)))
+    return System(local_target("dev", layout), port=int(make("output", CLUSTER)))
 
 
 @pytest.fixture
 def stranger(system):
     """Return a pod in the namespace `default`, with a server."""
-    default_namespace = replace(system, namespace="default")
+    default_namespace = system.in_namespace("default")
     image = system.pods("counter")[0]["spec"]["containers"][0]["image"]
     labels = "--labels=app.kubernetes.io/name=stranger"
     default_namespace.kubectl(

@@ -1,7 +1,6 @@
 """Access to each port, as docs/security.md describes it."""
 
 import subprocess
-from dataclasses import replace
 
 from local.cluster.network import nsenter_command
 from tools.waiting import wait_for
@@ -51,7 +50,7 @@ def test_each_port_admits_only_its_clients(system, stranger):
         """
         reached_by = {name: set() for name in REACHED_BY}
         for client, pod in clients.items():
-            client_namespace = replace(system, namespace=pod["metadata"]["namespace"])
+            client_namespace = system.in_namespace(pod["metadata"]["namespace"])
             connect = ("exec", pod["metadata"]["name"], "--", "python", "-c", CONNECT, *targets)
             for target in client_namespace.kubectl(*connect).split():
                 reached_by[targets[target]].add(client)

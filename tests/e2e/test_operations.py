@@ -9,8 +9,6 @@ import pytest
 from chaos.clients import incrementing
 from chaos.faults import lose_volumes
 from chaos.history import answered, examine
-from ops import stack_config
-from ops.target import overrides_in
 from tests.e2e.commands import REQUEST_TIMEOUT, failed_without_waiting, make, uids
 from tests.e2e.conftest import CLUSTER
 from tools.waiting import wait_for
@@ -36,7 +34,7 @@ def replace_a_member(system):
 
 def renew_certificates(system):
     """Have `make up` renew certificates, by removing the old ones from the stack's file."""
-    file = stack_config.load("dev", overrides_in(system.layout)).certificates_file
+    file = system.target.config.certificates_file
     remaining = {
         name: certificate
         for name, certificate in json.loads(file.read_text()).items()

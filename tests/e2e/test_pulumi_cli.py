@@ -1,7 +1,6 @@
 """The real Pulumi CLI, called by a program and by `make`. Its stacks run beside the one that all tests share."""
 
 import shutil
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -21,7 +20,7 @@ pytestmark = [
 
 def write_small_stack(checkout, system, stack, port):
     """Write the config of a small stack with a namespace of its own. Returns its counter."""
-    counter = replace(system, port=port, namespace=f"ha-counter-{stack}")
+    counter = system.in_namespace(f"ha-counter-{stack}", port)
     values = {
         "context": CLUSTER,
         "registry": counter.layout.registry,

@@ -4,7 +4,6 @@ import json
 import shutil
 import subprocess
 from contextlib import ExitStack
-from dataclasses import replace
 
 import pytest
 import requests
@@ -60,7 +59,7 @@ def requires_login(address):
 
 
 def test_second_stack_does_not_affect_first(system, registry, tmp_path):
-    checkout, second = copy_of_checkout(tmp_path), replace(system, port=30181, namespace="second")
+    checkout, second = copy_of_checkout(tmp_path), system.in_namespace("second", 30181)
     config = {
         "registry": f"{registry}/team",
         "registryUser": USER,

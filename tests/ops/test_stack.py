@@ -16,7 +16,7 @@ from local.layout import find_layout, find_or_create
 from ops import deploy, kind, preflight, pulumi_cli, stack, stack_config, target
 from ops.deployed import address, backup, cluster_record
 from ops.deployed.retained import namespace_object, record_object, stateful_set
-from ops.engine.local_engine import LocalEngine
+from ops.engine.builtin_engine import BuiltinEngine
 from ops.engine.objects import FIELD_MANAGER
 from ops.pulumi_cli import PulumiCli
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
@@ -42,14 +42,16 @@ def command(monkeypatch):
 
 @pytest.fixture
 def engine(monkeypatch):
-    """Have the local engine do nothing, and return the list of its calls. All checks of clusters succeed."""
+    """Have the built-in engine do nothing, and return the list of its calls. All checks of clusters succeed."""
     calls = []
     monkeypatch.setattr(preflight, "check_config", lambda _config: None)
     monkeypatch.setattr(preflight, "check_registry", lambda _config: None)
     monkeypatch.setattr(preflight, "check_cluster", lambda *_: [])
     monkeypatch.setattr(preflight, "check_builder", lambda _target: None)
     for name in ("up", "preview", "down"):
-        monkeypatch.setattr(LocalEngine, name, lambda self, name=name: calls.append(f"{name} {self.config['etcdTls']}"))
+        monkeypatch.setattr(
+            BuiltinEngine, name, lambda self, name=name: calls.append(f"{name} {self.config['etcdTls']}")
+        )
     return calls
 
 
@@ -66,7 +68,7 @@ def kube(monkeypatch):
 
 
 def save_deployment(context, stack="dev", **outputs):
-    """Write the state of a deployment, as the local engine does. Returns the state's file."""
+    """Write the state of a deployment, as the built-in engine does. Returns the state's file."""
     state = stack_config.load(stack, {"context": context}).state_file
     state.parent.mkdir(parents=True, exist_ok=True)
     state.write_text(json.dumps({"outputs": outputs, "stash": {}}))
@@ -224,7 +226,7 @@ def test_kind_stack_creates_its_cluster(command, engine, members, monkeypatch, c
 @pytest.mark.usefixtures("engine")
 def test_unreachable_registry_stops_up_before_any_change(command, members, monkeypatch):
     monkeypatch.setattr(preflight, "check_registry", Mock(side_effect=CommandError("it does not answer")))
-    for module, name in (kind, "up"), (LocalEngine, "up"):
+    for module, name in (kind, "up"), (BuiltinEngine, "up"):
         monkeypatch.setattr(module, name, lambda *_: pytest.fail("it makes something"))
 
     assert command("up", "--context=kind-ha-counter") == command("up", "--stack=kind") == 1
@@ -257,7 +259,7 @@ def test_up_reports_members_that_never_vote(command, members, monkeypatch, capsy
 @pytest.mark.usefixtures("engine")
 def test_failed_up_names_each_unready_workload_once(command, members, monkeypatch, capsys):
     failure = "Deployment ha-counter/etcd-backup: 0 of 1 pods ready, and no more for 180 s: can't mount"
-    monkeypatch.setattr(LocalEngine, "up", Mock(side_effect=CommandError(failure)))
+    monkeypatch.setattr(BuiltinEngine, "up", Mock(side_effect=CommandError(failure)))
     make_unready(members, BACKUP, "can't mount")
     make_unready(members, NFS_SERVER, "no room")
 
@@ -590,13 +592,13 @@ def test_shared_namespace_is_kept_without_volumes(command, kube, capsys):
 
 
 def test_failed_deletion_keeps_the_namespace(command, kube, monkeypatch):
-    monkeypatch.setattr(LocalEngine, "down", Mock(side_effect=CommandError("it stays")))
+    monkeypatch.setattr(BuiltinEngine, "down", Mock(side_effect=CommandError("it stays")))
 
     assert command("destroy", "--context=kind", "--yes") == 1
     assert kube.deleted == []
 
 
 def test_dry_run_deletes_nothing(monkeypatch):
-    monkeypatch.setattr(LocalEngine, "down", lambda _: pytest.fail("it does"))
+    monkeypatch.setattr(BuiltinEngine, "down", lambda _: pytest.fail("it does"))
     monkeypatch.setattr(sys, "argv", ["deploy", "down", "--dry-run"])
     assert deploy.main() == 1

@@ -1,1 +1,4 @@
-"""A client of any Kubernetes: objects, rollouts, ports. Nothing here knows which objects the counter has."""
+"""A client of any Kubernetes: objects, rollouts, ports.
+
+Callers say which objects they mean. But users read the errors, so these name the commands and settings that help.
+"""

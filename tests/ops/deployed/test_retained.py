@@ -16,7 +16,7 @@ NFS = "ha-counter-nfs"
 
 @pytest.fixture
 def kube():
-    """Return a cluster with a namespace `ha-counter`, which the local engine created."""
+    """Return a cluster with a namespace `ha-counter`, which the built-in engine created."""
     kube = InMemoryKube()
     kube.apply(namespace_object("ha-counter"), FIELD_MANAGER)
     return kube

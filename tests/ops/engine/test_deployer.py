@@ -6,7 +6,7 @@ import time
 import pytest
 
 from ha_counter.ownership import STACK_LABEL
-from ops.engine.local_engine import LocalEngine
+from ops.engine.builtin_engine import BuiltinEngine
 from ops.engine.objects import DEPTH_LABEL, RETAINED_LABEL
 from tests.ops.engine.small_programs import (
     AFTER_SERVICE,
@@ -167,7 +167,7 @@ def test_foreign_objects_are_not_deleted(write, up, kube):
     config = write(CLUSTER)
 
     up(config)
-    LocalEngine(config).down()
+    BuiltinEngine(config).down()
 
     assert names(kube) == ["ConfigMap other/settings", "Endpoints app/copied", "Namespace other"]
 
@@ -189,7 +189,7 @@ def test_objects_are_deleted_before_their_dependencies(write, up, kube, of_earli
         del item["metadata"]["labels"][DEPTH_LABEL]
         kube.put(item)
 
-    LocalEngine(config).down()
+    BuiltinEngine(config).down()
 
     assert kube.deleted == ["ConfigMap app/settings", "Service app/web", "Namespace app"]
 
@@ -203,10 +203,10 @@ def test_retained_object_outlives_stack_and_is_adopted(write, up, kube, labels):
     config = write(CLUSTER, NAMED.replace("opts=cluster", retained), SERVICE)
     up(config)
 
-    LocalEngine(config).down()
+    BuiltinEngine(config).down()
     assert names(kube) == ["ConfigMap app/settings"]
     with pytest.raises(CommandError, match="stack 'test' is not deployed to 'test'"):
-        LocalEngine(config).output("nodeport")
+        BuiltinEngine(config).output("nodeport")
 
     up(config)
     assert names(kube) == ["ConfigMap app/settings", "Namespace app", "Service app/web"]

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from ops import stack_config
-from ops.engine.local_engine import LocalEngine
+from ops.engine.builtin_engine import BuiltinEngine
 from tests.local.conftest import is_locked
 from tests.ops.engine.small_programs import error_of
 from tools.kube.kube import describe
@@ -36,8 +36,8 @@ def test_unchanged_deployment_stays_the_same(live, up, kube, capsys):
 
     up(replace(live, values={**live.values, "ha-counter:etcdMembers": "5"}))
     assert kube.find("StatefulSet", "etcd")["spec"]["replicas"] == 3
-    assert LocalEngine(live).output("nodeport") == "30180"
-    assert LocalEngine(live).output("images").startswith('{"')
+    assert BuiltinEngine(live).output("nodeport") == "30180"
+    assert BuiltinEngine(live).output("images").startswith('{"')
 
 
 def test_deploying_without_the_existing_keys_is_rejected(live, up, kube, tmp_path, monkeypatch):
@@ -47,7 +47,7 @@ def test_deploying_without_the_existing_keys_is_rejected(live, up, kube, tmp_pat
     assert "stack 'dev' was deployed to 'test' from another machine, which has its keys" in error_of(up, live)
     assert kube.objects() == before
 
-    LocalEngine(live).down()
+    BuiltinEngine(live).down()
     up(live)
 
 
@@ -61,7 +61,7 @@ def test_new_nfs_address_creates_new_volume(live, up, kube):
 
 
 def test_down_keeps_count_and_deletes_nfs_last(live, kube):
-    LocalEngine(live).down()
+    BuiltinEngine(live).down()
 
     remaining = sorted(describe(item) for item in kube.objects())
     assert remaining == ["ConfigMap ha-counter/etcd-cluster", "Namespace ha-counter", "Namespace ha-counter-nfs"]
@@ -73,7 +73,7 @@ def test_down_keeps_count_and_deletes_nfs_last(live, kube):
 def test_down_reports_a_missing_stack(live, kube, capsys):
     before = kube.objects()
 
-    LocalEngine(replace(live, stack="other")).down()
+    BuiltinEngine(replace(live, stack="other")).down()
 
     assert kube.objects() == before
     assert "stack 'other' has nothing in 'test'" in capsys.readouterr().out
@@ -82,9 +82,9 @@ def test_down_reports_a_missing_stack(live, kube, capsys):
 def test_command_locks_its_stack(live, monkeypatch):
     lock = live.state_file.with_suffix(".lock")
     locked = []
-    monkeypatch.setattr(LocalEngine, "delete_state", lambda _: locked.append(is_locked(lock)))
+    monkeypatch.setattr(BuiltinEngine, "delete_state", lambda _: locked.append(is_locked(lock)))
 
-    LocalEngine(live).down()
+    BuiltinEngine(live).down()
 
     assert locked == [True]
     assert not is_locked(lock)

@@ -23,8 +23,8 @@ from tools.kube.kube import Kube, delete_and_wait, describe
 
 
 @dataclass(frozen=True)
-class LocalEngine:
-    """The local engine, for one stack."""
+class BuiltinEngine:
+    """The built-in engine, for one stack."""
 
     config: StackConfig
 
