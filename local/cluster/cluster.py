@@ -59,10 +59,11 @@ def build() -> None:
     Raises CommandError that names what failed.
     """
     require_linux_root()
-    steps = Steps([KUBERNETES, ETCD, HELPERS, PACKAGES, PYTHON])
+    steps = Steps([PACKAGES, KUBERNETES, ETCD, HELPERS, PYTHON])
     with steps.shown(), ThreadPoolExecutor() as executor:
+        _install_packages(steps)
         _, all_programs = _get_programs(executor, steps)
-        _install_from_debian(steps)
+        _build_python_root(steps)
         all_programs.result()
 
 
@@ -74,10 +75,11 @@ def up(name: str, size: int | None = None) -> None:
     layout = find_or_create(name, size)
     layout.set_environment()
     _require_room(layout.state_folder)
-    steps = Steps([KUBERNETES, ETCD, HELPERS, PACKAGES, PYTHON, NETWORK, IMAGES, CONTROL_PLANE, NODES])
+    steps = Steps([PACKAGES, KUBERNETES, ETCD, HELPERS, PYTHON, NETWORK, IMAGES, CONTROL_PLANE, NODES])
     with steps.shown(), ThreadPoolExecutor() as executor:
+        _install_packages(steps)
         etcd, all_programs = _get_programs(executor, steps)
-        _install_from_debian(steps)
+        _build_python_root(steps)
         with steps.step(NETWORK):
             certificates.create(layout)
             host.prepare(layout)
@@ -129,8 +131,7 @@ def _require_room(folder: Path) -> None:
 
 
 def _get_programs(executor: Executor, steps: Steps) -> tuple[Future[None], Future[None]]:
-    """Begin to download and compile the programs. Return when etcd's are there, and when all are."""
-    _require_room(cache_root())
+    """Begin to download and compile the programs. Return a future for etcd, and one for all programs."""
 
     def download_kubernetes() -> None:
         with steps.step(KUBERNETES) as report:
@@ -150,14 +151,23 @@ def _get_programs(executor: Executor, steps: Steps) -> tuple[Future[None], Futur
     return etcd, executor.submit(compile_helpers)
 
 
-def _install_from_debian(steps: Steps) -> None:
-    with locks.held(cache_root() / "build.lock"):  # clusters of any name share what is installed
-        with steps.step(PACKAGES) as report:
-            missing = packages.missing()
-            report(f"installing {', '.join(missing)}" if missing else "")
-            packages.install(missing)
-        with steps.step(PYTHON):
-            images.build_python_root()
+def _install_packages(steps: Steps) -> None:
+    """Install Debian's packages. This comes first, so that a machine without them learns it before the long steps."""
+    _require_room(cache_root())
+    with _build_lock(), steps.step(PACKAGES) as report:
+        missing = packages.missing()
+        report(f"installing {', '.join(missing)}" if missing else "")
+        packages.install(missing)
+
+
+def _build_python_root(steps: Steps) -> None:
+    with _build_lock(), steps.step(PYTHON):
+        images.build_python_root()
+
+
+def _build_lock() -> contextlib.AbstractContextManager[None]:
+    """Lock what clusters of any name share."""
+    return locks.held(cache_root() / "build.lock")
 
 
 def _provide_images(layout: Layout, steps: Steps, all_programs: Future[None]) -> None:
