@@ -7,7 +7,9 @@ from collections.abc import Callable
 TIMEOUT = 10.0
 
 
-def wait_until(holds: Callable[[], object], description: str = "the condition holds", timeout: float = TIMEOUT) -> None:
+def wait_until(
+    holds: Callable[[], object], description: str = "the condition holds", *, timeout: float = TIMEOUT
+) -> None:
     """Wait until `holds` returns a true value, and fail the test if that takes too long."""
     deadline = time.monotonic() + timeout
     while not holds():

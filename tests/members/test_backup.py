@@ -69,7 +69,7 @@ def wait_for_count(count, backup):
         except SnapshotError:
             return False
 
-    wait_until(has_count, f"backup has count {count}", 30)
+    wait_until(has_count, f"backup has count {count}", timeout=30)
 
 
 def test_latest_export_has_snapshot_and_journal(writer, start_backup):

@@ -40,7 +40,7 @@ class CountingClients:
         """Wait until a client receives a value, and return how long that took."""
         started_at = time.monotonic()
         seen = len(self.load.history.answers)
-        wait_until(lambda: any(a.value for a in self.load.history.answers[seen:]), description, timeout)
+        wait_until(lambda: any(a.value for a in self.load.history.answers[seen:]), description, timeout=timeout)
         return time.monotonic() - started_at
 
     def count_failures(self, since: float) -> int:
