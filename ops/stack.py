@@ -20,9 +20,9 @@ from tools.errors import CommandError
 from tools.kube.kube import delete_and_wait
 
 FIRST_TIME = (
-    "The first `make up` downloads Kubernetes, and compiles etcd and some helpers. That takes 7 minutes on two cores. "
-    "With Docker and kind, `make up STACK=kind` does without. `make run` shows the counter within two minutes, without "
-    "Kubernetes."
+    "The first `make up` downloads Kubernetes, and compiles etcd and some helpers. That takes 7 to 8 minutes on two "
+    "cores. With Docker and kind, `make up STACK=kind` does without. `make run` shows the counter within two minutes, "
+    "without Kubernetes."
 )
 
 
