@@ -52,8 +52,9 @@ def runs_here() -> bool:
 
 def programs_folder(packages: Sequence[str]) -> Path:
     """Return the folder with the programs of these packages. Its path changes with their pins."""
-    digest = hashlib.sha256(" ".join(pins()[name].sha256 for name in packages).encode())
-    return cache_root() / f"{packages[0]}-{pins()[packages[0]].version}-{digest.hexdigest()[:12]}" / "bin"
+    pinned = pins()
+    digest = hashlib.sha256(" ".join(pinned[name].sha256 for name in packages).encode())
+    return cache_root() / f"{packages[0]}-{pinned[packages[0]].version}-{digest.hexdigest()[:12]}" / "bin"
 
 
 def install(packages: Sequence[str], progress: Callable[[str], None]) -> Path:
@@ -69,7 +70,7 @@ def install(packages: Sequence[str], progress: Callable[[str], None]) -> Path:
                 progress("unpacking")
                 _unpack(archives, staging / "files")
                 (staging / "files").rename(target)
-    return programs_folder(packages)
+    return target / "bin"
 
 
 def _download_archive(name: str, folder: Path, progress: Callable[[str], None]) -> Path:

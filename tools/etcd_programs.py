@@ -30,6 +30,7 @@ def ensure_etcd() -> Path:
 
     Raises CommandError with the ways to get etcd.
     """
+    # Without etcdctl and etcdutl, which `make run` does not need, the first answer comes sooner.
     server = GoModule("etcd-server", MODULE, ("go.etcd.io/etcd/server/v3",), links={"etcd": "server"})
     try:
         return find_installed("etcd", "--version", MIN_VERSION) or go_module.build(server, _print_state) / "etcd"

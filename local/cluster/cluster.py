@@ -145,7 +145,7 @@ def _get_programs(executor: Executor, steps: Steps) -> tuple[Future[None], Futur
         etcd.result()  # the helpers share packages with etcd, which they then find in Go's cache
         with steps.step(HELPERS) as report:
             go_module.build(binaries.HELPERS, report)
-        kubernetes.result()
+        kubernetes.result()  # this function's future stands for all programs
 
     kubernetes, etcd = executor.submit(download_kubernetes), executor.submit(compile_etcd)
     return etcd, executor.submit(compile_helpers)

@@ -48,8 +48,7 @@ def dockerfile_image(argument: str) -> str:
 
 
 def build_python_root() -> Path:
-    """Return the tar file of the Python base image's file system. If it does not exist, it is made in 45 s, most of
-    which go into downloads.
+    """Return the tar file of the Python base image's file system. Makes it if it does not exist.
 
     Only one process at a time may make it. Raises CommandError with the end of debootstrap's output.
     """
