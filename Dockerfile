@@ -73,9 +73,15 @@ ARG RELEASE
 LABEL org.opencontainers.image.version=$RELEASE
 
 
+FROM packages AS backup-packages
+COPY app/backup/requirements.txt ./backup/
+RUN pip install --no-cache-dir --target /packages -r backup/requirements.txt
+
+
 FROM service AS backup
 LABEL org.opencontainers.image.title="ha-counter: backup" \
       org.opencontainers.image.description="Saves etcd's snapshots and a journal of all changes"
+COPY --from=backup-packages /packages /packages
 # Backup tries uploads, and makes exports, by starting an etcd from them.
 COPY --from=etcd-binaries /usr/local/bin/etcd /usr/local/bin/etcdctl /usr/local/bin/etcdutl /usr/local/bin/
 COPY --chown=65532:65532 app/member ./member

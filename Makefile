@@ -153,7 +153,7 @@ outdated-go outdated-images upgrade-go upgrade-images: .venv/installed
 # uv is ten times as fast as pip.
 UV = $(PYTHON) -m maintenance.uv
 COMPILE = $(UV) pip compile --quiet --python=$(PYTHON) --python-version=3.11
-LOCKED = app app/controller infra
+LOCKED = app app/backup app/controller infra
 
 requirements: .venv/installed ## pin the packages that pyproject.toml names, with hashes
 	@$(COMPILE) --group=make --output-file=requirements.txt >/dev/null
