@@ -1,9 +1,9 @@
-"""Calls to backup: which snapshots it has, and how far its journal goes."""
+"""Calls to backup: which snapshots it has, how far its journal goes, and what it knows of its bucket."""
 
 import json
 from urllib.parse import quote
 
-from controller.facts import BackupFacts
+from controller.facts import BackupFacts, BucketFacts
 from member.messages import DataVersion
 from service import web
 from service.tls import Identity
@@ -24,8 +24,10 @@ def observe(url: str, identity: Identity | None, needed: str) -> BackupFacts | N
             for snapshot in overview["snapshots"]
         }
         journal_end = DataVersion(*overview["end"]) if overview["end"] else None
-        return BackupFacts(
-            snapshots, overview["newest"], journal_end, is_empty=not snapshots and not overview["passed_over"]
-        )
+        is_empty = not snapshots and not overview["passed_over"]
+        bucket = BucketFacts()
+        if offsite := overview.get("offsite"):  # earlier releases lack it
+            bucket = BucketFacts(offsite["last_epoch"], offsite["may_have_count"], offsite["problem"] or "")
+        return BackupFacts(snapshots, overview["newest"], journal_end, is_empty, bucket)
     except (web.WebError, ValueError, KeyError, TypeError):
         return None

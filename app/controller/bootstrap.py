@@ -251,6 +251,9 @@ def _blocking_reason(situation: _Situation, source: _EpochSource) -> str:
         return f"{missing}. Bring back what is missing, or, {hint_without_data}"
     if backup is None:
         return f"backup does not answer, and may have data. Repair it, or, {hint_without_data}"
+    if backup.bucket.may_have_count:
+        problem = backup.bucket.problem.rstrip(".") or "backup is reading it"
+        return f"the bucket may have a count: {problem}. Or, {hint_without_data}"
     if backup.is_empty:
         return ""
     return f"backup can use none of its files. Run `ha-counter restore --file` with yours, or, {hint_without_data}"
@@ -264,7 +267,8 @@ def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: 
         for data in (member_facts.data, member_facts.aside)
         if data is not None
     ]
-    known_epochs += [data.epoch for data in facts.backup.snapshots.values()] if facts.backup is not None else []
+    if facts.backup is not None:
+        known_epochs += [facts.backup.bucket.last_epoch, *(data.epoch for data in facts.backup.snapshots.values())]
     epoch = max([record.epoch, *known_epochs]) + 1
     order = Begin(
         epoch=epoch,

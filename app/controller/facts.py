@@ -54,12 +54,22 @@ class QuorumFacts:
 
 
 @dataclass(frozen=True)
+class BucketFacts:
+    """Backup's copy outside the cluster. Backup itself fetches the data that are there."""
+
+    last_epoch: int = 0  # the highest that it is known to have, even if its data can't be used
+    may_have_count: bool = False  # unless it was just read, and has nothing
+    problem: str = ""  # in backup's words, with the remedy
+
+
+@dataclass(frozen=True)
 class BackupFacts:
     # By name. Epoch 0 means that a snapshot was uploaded, and not taken from this deployment.
     snapshots: Mapping[str, DataVersion] = field(default_factory=dict)
     newest_snapshot: str = ""  # the name of the newest one taken from this deployment
     journal_end: DataVersion | None = None  # what the newest snapshot has with the journal after it
     is_empty: bool = True  # whether there is nothing at all, not even damaged files
+    bucket: BucketFacts = BucketFacts()  # empty if none is configured
 
 
 @dataclass(frozen=True)

@@ -12,6 +12,7 @@ from controller.facts import (
     PREVIOUS_ETCD,
     WITHOUT_VOLUME,
     BackupFacts,
+    BucketFacts,
     Claim,
     Facts,
     KubernetesFacts,
@@ -310,6 +311,31 @@ def test_empty_epoch_begins_only_if_nobody_has_data():
     ):
         orders = decide_on(members, Record(), backup=backup).orders
         assert not any(isinstance(order, Begin) for order in orders.values())
+
+
+@pytest.mark.parametrize(
+    ("problem", "reason"), [("the keys are refused.", "the keys are refused"), ("", "backup is reading it")]
+)
+def test_empty_epoch_waits_for_the_bucket(problem, reason):
+    without_data = {member: waiting(member) for member in range(3)}
+    backup = BackupFacts(bucket=BucketFacts(may_have_count=True, problem=problem))
+    decision = decide_on(without_data, Record(), backup=backup)
+    assert (decision.has_effects, decision.is_urgent) == (False, True)
+    assert f"the bucket may have a count: {reason}. Or, to go on without these data, run `" in decision.message
+    assert decide_on(without_data, record_with(Wish.EMPTY), backup=backup).orders == {0: Begin(5, "token", "", 0, 0)}
+
+
+def test_unreadable_bucket_does_not_delay_other_data():
+    without_data, bucket = {member: waiting(member) for member in range(3)}, BucketFacts(0, True, "it is away")
+    assert decide_on(without_data, backup=replace(BACKUP, bucket=bucket)).orders[0].source == "new"
+    one_with_data = without_data | {0: waiting(0, DataVersion(4, 96))}
+    assert decide_on(one_with_data, backup=BackupFacts(bucket=bucket)).orders[0].source == OWN_DATA
+
+
+def test_next_epoch_is_later_than_the_buckets():
+    without_data = {member: waiting(member) for member in range(3)}
+    decision = decide_on(without_data, Record(), backup=replace(BACKUP, bucket=BucketFacts(6, may_have_count=True)))
+    assert decision.orders == {0: Begin(7, "token", "new", 4, 3 * REVISION_BUMP)}
 
 
 # Manual requests.
