@@ -13,7 +13,7 @@ from etcd.errors import EtcdRefusedError, EtcdUnavailableError
 from etcd.operations import put, unchanged
 from etcd.status import Status, parse_status
 from etcd.watch import ALL_KEYS, KeyRange, Watch
-from service.epochs import FIRST_EPOCH, Epoch
+from service.epochs import FIRST_EPOCH, Epoch, new_count_epoch
 
 # Seconds, for calls that do much work in etcd.
 _LONG_TIMEOUT = 600.0
@@ -106,7 +106,7 @@ class MemberClient:
 
     def begin_first_epoch(self) -> None:
         """Write the key `epoch` of a new cluster, unless the cluster has one already."""
-        write = put(keys.EPOCH, Epoch(FIRST_EPOCH, FIRST_EPOCH).encode())
+        write = put(keys.EPOCH, Epoch(FIRST_EPOCH, new_count_epoch()).encode())
         self.transact(rpc.TxnRequest(compare=[unchanged(keys.EPOCH, 0)], success=[write]))
 
     def grant_lease(self, seconds: int) -> int:

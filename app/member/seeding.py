@@ -13,7 +13,7 @@ from member.messages import ASIDE_DATA, OWN_DATA, Begin
 from member.settings import MemberSettings
 from member.standalone_etcd import DataOperationError, StandaloneEtcd, run, run_standalone
 from service import files, web
-from service.epochs import FIRST_EPOCH, Epoch, View, count_epoch_of_format_1, parse_epoch
+from service.epochs import FIRST_EPOCH, Epoch, View, count_epoch_of_format_1, new_count_epoch, parse_epoch
 
 # Seconds to wait for backup's next bytes. Before it sends the first ones, it reads the whole file, which may have 8 GiB
 # and be on a slow share.
@@ -64,16 +64,17 @@ def write_epoch(etcd: StandaloneEtcd, order: Begin, last_counted: int) -> None:
     """
     migrate_format_1(etcd)
     stored = _read_epoch(etcd)
-    count_epoch = stored.count_epoch if stored and not stored.format_1 else order.data_epoch
+    count_epoch = stored.count_epoch if stored and not stored.format_1 else 0
     if order.back:
-        epoch = Epoch(order.epoch, count_epoch=order.epoch)
+        epoch = Epoch(order.epoch, new_count_epoch(count_epoch))
     elif not order.data_epoch:  # the data are empty, or of another deployment
         epoch = Epoch(order.epoch, count_epoch, View())
     elif stored and stored.restored_view:  # their count was still being recovered, from the data that this view names
         epoch = Epoch(order.epoch, count_epoch, stored.restored_view)
     else:
         receipts = frozenset(pair.key.decode() for pair in etcd.read_prefix("w/"))
-        epoch = Epoch(order.epoch, count_epoch, View(order.data_epoch, at=last_counted, living=receipts))
+        view = View(order.data_epoch, at=last_counted, living=receipts)
+        epoch = Epoch(order.epoch, count_epoch or new_count_epoch(), view)  # an unknown one can't continue
     etcd.write({"epoch": epoch.encode().decode()}, deleted_prefixes=["w/", "v/"])
 
 

@@ -12,6 +12,7 @@ that they remember (`counter/protocol/recovery.py`).
 | `N C 000`                  | format 1: its replicas are to stop, so that the data can be migrated                  |
 """
 
+import time
 from dataclasses import dataclass
 from enum import Enum, auto
 
@@ -59,7 +60,7 @@ class Epoch:
 
     Attributes:
         number: Each new epoch has a higher number.
-        count_epoch: The epoch since which every value that clients received is still there, or 0 if unknown.
+        count_epoch: Names the period in which no value is returned twice (see `new_count_epoch`), or 0 if unknown.
         restored_view: The restored data, while the count is being recovered; None once the count is complete.
         format_1: The state of the data if they are of format 1, and None otherwise.
     """
@@ -78,6 +79,14 @@ class Epoch:
         else:
             words.append(_STOPPING if self.format_1 else _COMPLETE)
         return " ".join(map(str, words)).encode()
+
+
+def new_count_epoch(*known: int) -> int:
+    """Return the number of a count epoch that begins now: the Unix time, but more than each of the `known` numbers.
+
+    A serial number would begin again when all data are lost. Whole seconds fit the 32-bit columns of clients.
+    """
+    return max(int(time.time()), 1 + max(known, default=0))
 
 
 def parse_epoch(value: bytes) -> Epoch:

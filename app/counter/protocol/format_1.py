@@ -23,7 +23,7 @@ from aetcd.rpc import TxnRequest
 from counter.protocol.cluster import Cluster
 from etcd import keys
 from etcd.operations import delete, delete_prefix, get, get_prefix, has_value, put, unchanged_since
-from service.epochs import Epoch, Format1, count_epoch_of_format_1
+from service.epochs import Epoch, Format1, count_epoch_of_format_1, new_count_epoch
 
 _COUNT_PREFIX = b"c/"
 _BASE = b"c/base"
@@ -59,7 +59,7 @@ def migrate_format_1(cluster: Cluster, stored_epoch: bytes) -> None:
         cluster.transact(TxnRequest(compare=[epoch_unchanged], success=[stop]))
         return
     # If the count was being recovered, values that only the old replicas knew may be missing.
-    count_epoch = epoch.number if epoch.format_1 is Format1.RECOVERING else epoch.count_epoch
+    count_epoch = new_count_epoch(epoch.number) if epoch.format_1 is Format1.RECOVERING else epoch.count_epoch
     newest_revision = max((int(pair.mod_revision) for pair in shards), default=0)
     total = sum(int(pair.value.split()[0]) for pair in shards)
     cluster.transact(

@@ -18,7 +18,7 @@ from counter.protocol.commit import MAX_OPERATIONS
 from counter.protocol.epoch_state import EpochState
 from etcd import keys
 from etcd.operations import delete_prefix, get, has_value, prefix_request, put, unchanged, unchanged_since
-from service.epochs import FIRST_EPOCH, Epoch, View
+from service.epochs import FIRST_EPOCH, Epoch, View, new_count_epoch
 
 _log = logging.getLogger(__name__)
 
@@ -106,7 +106,9 @@ class Recovery:
         is_complete = is_new or has_all_values(self._epoch.number, self._restored, views)
         if time.monotonic() - self._last_merge_at < (MERGE_TIMEOUT if is_complete else HUNG_REPLICA_TIMEOUT):
             return
-        count_epoch = self._epoch.count_epoch if is_complete and not is_new else _next_count_epoch(self._epoch, views)
+        count_epoch = self._epoch.count_epoch
+        if is_new or not is_complete:
+            count_epoch = new_count_epoch(count_epoch, *(view.count_epoch for view in views))
         recovered_epoch = Epoch(self._epoch.number, count_epoch)
         # This replica may have hung since it read the views, so the transaction checks that they are the same.
         operations = [put(keys.EPOCH, recovered_epoch.encode()), delete_prefix(keys.VIEW_PREFIX)]
@@ -163,11 +165,3 @@ def encode_view(state: EpochState) -> bytes:
 def parse_view(value: bytes) -> View:
     fields = json.loads(value)
     return View(**fields | {"living": frozenset(fields["living"]), "own": frozenset(fields["own"])})
-
-
-def _next_count_epoch(epoch: Epoch, views: Iterable[View]) -> int:
-    """Return a count epoch that no client has received yet.
-
-    The epoch's own number may be too small, because it begins at 1 again if everything but a replica was lost.
-    """
-    return max(epoch.number, 1 + max([epoch.count_epoch, *(view.count_epoch for view in views)]))

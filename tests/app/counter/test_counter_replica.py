@@ -222,7 +222,7 @@ def test_count_survives_empty_etcd_if_replica_remembers(start, store, monkeypatc
     with store.lock:
         store.restore(Snapshot(1, {}, frozenset()))
         store.put(EPOCH, b"1 0 0 0")
-    wait_until(lambda: replica.count_epoch == 2)
+    wait_until(lambda: replica.count_epoch > 1)
     assert value_of(replica.increment()) == 7
 
 

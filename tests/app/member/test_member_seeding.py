@@ -41,6 +41,22 @@ def test_unfinished_recovery_continues_in_next_epoch():
     etcd.write.assert_called_once_with({"epoch": "5 2 3 50 a b"}, deleted_prefixes=["w/", "v/"])
 
 
+@pytest.mark.parametrize(
+    ("stored", "back", "expected"),
+    [
+        (b"4 2 00", False, "5 2 4 60"),
+        (b"4 2 00", True, "5 1800000000 00"),
+        (b"4 1900000000 00", True, "5 1900000001 00"),
+        (b"invalid", False, "5 1800000000 4 60"),
+    ],
+)
+def test_count_epoch_changes_if_unknown_or_going_back(monkeypatch, stored, back, expected):
+    monkeypatch.setattr("time.time", lambda: 1_800_000_000.5)
+    etcd = Mock(**{"read_prefix.return_value": [], "read.return_value": stored})
+    seeding.write_epoch(etcd, Begin(5, "token", OWN_DATA, 4, 0, back), 60)
+    assert etcd.write.call_args.args == ({"epoch": expected},)
+
+
 def test_unreadable_journal_prevents_new_epoch(server, tmp_path, monkeypatch):
     """Otherwise the increments since the snapshot would be lost."""
     server.answers |= {"GET /files/a": Answer(b"database"), "GET /journals/a": Answer(journal.encode(9, {}))}

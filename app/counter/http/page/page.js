@@ -129,7 +129,7 @@ function showStatus({ troubles, rates, pod, node, replicas, members, backup, epo
   setText("answered", `Answered by ${pod} on ${node}`);
   setText("snapshot", backup?.snapshot_age == null ? missingText : `${formatAge(backup.snapshot_age)} old`);
   setText("journal", backup?.log_lag == null ? missingText : `${backup.log_lag.toFixed(1)} s behind`);
-  setText("epoch", formatNumber(epoch));
+  setText("epoch", String(epoch ?? "–"));
   setText("controller", controller ?? "not known");
 }
 

@@ -18,8 +18,9 @@ def test_sum_of_shards_is_migrated_once(store, monkeypatch):
         assert store.values == {b"n/": b"43", b"c/base": b"taken over", keys.EPOCH: b"5 3 00"}
 
 
-def test_unfinished_recovery_begins_another_count_epoch(store):
+def test_unfinished_recovery_begins_another_count_epoch(store, monkeypatch):
+    monkeypatch.setattr("time.time", lambda: 1_800_000_000.5)
     for key, value in (FORMAT_1 | {keys.EPOCH: b"5 4 17"}).items():
         store.put(key, value)
     migrate_format_1(Cluster(store, store.cluster), b"5 4 17")
-    assert store.values == {b"n/": b"42", b"c/base": b"taken over", keys.EPOCH: b"5 5 00"}
+    assert store.values == {b"n/": b"42", b"c/base": b"taken over", keys.EPOCH: b"5 1800000000 00"}

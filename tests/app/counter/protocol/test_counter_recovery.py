@@ -53,6 +53,7 @@ def test_recovery_waits_for_a_hanging_replica(store, clock, monkeypatch):
 def test_late_merge_does_not_reuse_a_count_epoch(monkeypatch):
     now = 0.0
     monkeypatch.setattr(recovery.time, "monotonic", lambda: now)
+    monkeypatch.setattr(recovery.time, "time", lambda: 3.0)  # this node's clock is behind
     etcd = LateEtcd(lambda: late.step([]))
     first_epoch = Epoch(1, 0, View())
     etcd.put(keys.EPOCH, first_epoch.encode())

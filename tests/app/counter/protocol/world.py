@@ -57,6 +57,8 @@ MAX_FINAL_STEPS = 3_000
 # of them may wait for two batches of each other replica, and a blocked batch takes three transactions.
 MAX_TRANSACTIONS_BESIDE_BLOCKED = 3 * (1 + 2 * 2) * 3
 
+START_TIME = 1_800_000_000  # Unix time
+
 INVALID_TOTAL = b"5,000"
 
 # Few values are merged at once here, so that other events can happen in between.
@@ -289,7 +291,7 @@ class World:
     def __init__(self, rng: random.Random, event_counts: Counter) -> None:
         self.rng = rng
         self.event_counts = event_counts
-        self.now = 0.0
+        self.now = 0.0  # seconds
         self.addresses = count(1)
         self.calls: list[Call] = []
         self.current_process: Process | None = None
@@ -479,6 +481,7 @@ class World:
 
     def lose_etcd(self, data: Snapshot, counted: CountedIncrements, *, back: bool = False) -> None:
         """Restore etcd from older data. `back` is for a person who wants the older count."""
+        self.now += 5.0  # a restore takes that long
         number = self.epoch.number + 1
         data_epoch = parse_epoch(data.pairs[keys.EPOCH].value).number if data.pairs else 0
         self.histories.append(EpochHistory(dict(counted)))
@@ -763,6 +766,7 @@ def run_schedule(seed: str, event_counts: Counter) -> None:
     with (
         patch.object(recovery, "MAX_MERGED_VALUES", MAX_MERGED_VALUES),
         patch.object(recovery.time, "monotonic", world.clock),
+        patch.object(recovery.time, "time", lambda: START_TIME + world.now),
         patch.object(epoch_joiner, "follow_in_background", world.follow),
         patch.object(EpochState, "_update_total", calling_first(EpochState._update_total, world.note_seen)),
     ):
