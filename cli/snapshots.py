@@ -43,7 +43,7 @@ def export(deployment: Deployment, snapshot: str, file: Path, overwrite: bool) -
             if digest.hexdigest() != exported["sha256"]:
                 raise CommandError(f"the copy is damaged: its sha256 is {digest.hexdigest()}, not {exported['sha256']}")
     print(
-        f"{file}: {exported['size']} bytes, count {exported['count']}, made from {exported['source']}\n"
+        f"{file}: {exported['size']} bytes, {commands.describe_count(exported)}, made from {exported['source']}\n"
         f"sha256 {exported['sha256']}\n"
         f"To go back to it: {deployment.command('restore', deployment.option('file', file))}"
     )

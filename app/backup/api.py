@@ -27,6 +27,7 @@ def create_app(backup: Backup) -> falcon.App[falcon.Request, falcon.Response]:
         "/files": Files,
         "/files/{name}": File,
         "/journals/{name}": Journal,
+        "/totals/{name}": Totals,
     }
     app = new_app({path: resource(backup) for path, resource in resources.items()})
     for failure in FAILURES:
@@ -106,6 +107,13 @@ class Journal(Resource):
     def on_get(self, _request: falcon.Request, response: falcon.Response, name: str) -> None:
         response.content_type = "text/plain"
         response.stream = _in_blocks(self._backup.journal_after(self._backup.find_snapshot(name)))
+
+
+class Totals(Resource):
+    """`GET /totals/NAME` sends the totals in a snapshot, by the names of their counters. An invalid total is null."""
+
+    def on_get(self, _request: falcon.Request, response: falcon.Response, name: str) -> None:
+        response.media = {"totals": self._backup.totals_in(self._backup.find_snapshot(name))}
 
 
 def _in_blocks(lines: Iterator[bytes]) -> Iterator[bytes]:

@@ -10,10 +10,10 @@ from urllib.request import Request
 
 from service import web
 
-# The fields of a snapshot that are printed, in the table and in JSON.
-_FIELDS = ("name", "time", "reason", "revision", "count", "size", "proven", "log")
-_COLUMN_TITLES = {"log": "log after it"}
-_NUMERIC_FIELDS = ("revision", "count", "size")
+# The fields of a snapshot that are printed, in the table and in JSON. Earlier releases lack those on named counters.
+_FIELDS = ("name", "time", "reason", "revision", "count", "named_counters", "named_sum", "size", "proven", "log")
+_COLUMN_TITLES = {"named_counters": "named counters", "named_sum": "their sum", "log": "log after it"}
+_NUMERIC_FIELDS = ("revision", "count", "named_counters", "named_sum", "size")
 
 # Seconds. The slowest requests start an etcd with a large file.
 TIMEOUT = 600.0
@@ -36,6 +36,12 @@ def take_snapshot(call: Call, reason: str = "request") -> Snapshot:
 def overview(call: Call) -> Mapping[str, Any]:
     content: Mapping[str, Any] = json.loads(call("GET", "/snapshots"))
     return content
+
+
+def totals_in(call: Call, snapshot: str) -> Mapping[str, int | None]:
+    """Return the totals in a snapshot, by the names of their counters. A total is None if it is invalid."""
+    totals: Mapping[str, int | None] = json.loads(call("GET", f"/totals/{quote(snapshot, safe='')}"))["totals"]
+    return totals
 
 
 def export(call: Call, snapshot: str) -> Mapping[str, Any]:
@@ -96,7 +102,7 @@ def run(arguments: argparse.Namespace, port: int) -> int:
                 export_info = export(call, arguments.snapshot)
                 sys.stdout.buffer.writelines(read_export(call, export_info))
                 print(
-                    f"{export_info['size']} bytes, count {export_info['count']}, sha256 {export_info['sha256']}",
+                    f"{export_info['size']} bytes, {describe_count(export_info)}, sha256 {export_info['sha256']}",
                     file=sys.stderr,
                 )
             case "upload":
@@ -110,7 +116,8 @@ def run(arguments: argparse.Namespace, port: int) -> int:
 def format_overview(content: Mapping[str, Any], output_format: str) -> str:
     """Return the overview as a table for people, or as JSON for programs."""
     if output_format == "json":
-        return json.dumps({"snapshots": [{field: one[field] for field in _FIELDS} for one in content["snapshots"]]})
+        snapshots = [{field: one.get(field) for field in _FIELDS} for one in content["snapshots"]]
+        return json.dumps({"snapshots": snapshots, "offsite": content.get("offsite")})
     log = content["log"]
     journal_status = "none yet"
     if log["complete_at"] is not None:
@@ -119,18 +126,36 @@ def format_overview(content: Mapping[str, Any], output_format: str) -> str:
         [
             format_table(content["snapshots"]),
             f"journal: {journal_status}{'; ' if log['problem'] else ''}{log['problem'] or ''}",
+            *([f"bucket: {describe_bucket(content['offsite'])}"] if content.get("offsite") else []),
             *(f"can't use {sentence}" for sentence in content["passed_over"]),
         ]
     )
 
 
+def describe_count(content: Mapping[str, Any]) -> str:
+    """Return what a snapshot or an exported file has counted, for a line of output."""
+    count, counters = f"count {content['count']}", content.get("named_counters")
+    if counters is None:
+        return f"{count}, named counters unknown"
+    if not counters:
+        return count
+    return f"{count}, {counters} named counter{'s' if counters > 1 else ''} with a sum of {content['named_sum']}"
+
+
+def describe_bucket(offsite: Mapping[str, Any]) -> str:
+    """Return the bucket's URL, the age of the newest copy in it, and its problem if it has one."""
+    age = (
+        "no complete copy since backup started"
+        if offsite["age"] is None
+        else f"newest copy {offsite['age']:,.0f} s old"
+    )
+    return f"{offsite['url']}, {age}" + (f"; {offsite['problem']}" if offsite["problem"] else "")
+
+
 def format_table(snapshots: Sequence[Snapshot]) -> str:
     """Return a table of snapshots. Numbers are aligned to the right, and all else to the left."""
     rows = [[_COLUMN_TITLES.get(field, field) for field in _FIELDS]]
-    rows += [
-        [str(snapshot[field]) if field != "size" else f"{snapshot[field] / 2**20:.1f} MiB" for field in _FIELDS]
-        for snapshot in snapshots
-    ]
+    rows += [[_format_cell(field, snapshot.get(field)) for field in _FIELDS] for snapshot in snapshots]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     return "\n".join(
         "  ".join(
@@ -139,3 +164,9 @@ def format_table(snapshots: Sequence[Snapshot]) -> str:
         ).rstrip()
         for row in rows
     )
+
+
+def _format_cell(field: str, value: Any) -> str:  # noqa: ANN401 - of backup's JSON
+    if value is None:
+        return "unknown"
+    return f"{value / 2**20:.1f} MiB" if field == "size" else str(value)

@@ -1,7 +1,9 @@
 """The count that etcd, or a snapshot, has at one revision."""
 
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from typing import Self
 
 from aetcd.rpc import RangeRequest, RequestOp, TxnRequest
 
@@ -9,6 +11,12 @@ from etcd import keys
 from etcd.member import MemberClient
 from etcd.operations import prefix_request
 from service.epochs import FIRST_EPOCH
+
+# The totals that one request reads. It must end within a second, however many counters there are.
+TOTALS_PER_PAGE = 5000
+
+# A counter's name and its total, which is None if it is invalid.
+NamedTotal = tuple[str, int | None]
 
 
 @dataclass(frozen=True)
@@ -19,6 +27,8 @@ class CountAtRevision:
         cluster: etcd's ID of the cluster, or 0 if the count is that of a file.
         count: The total of the counter without a name.
         as_of: The count includes all values that clients had received by then.
+        named_counters: The number of counters with a name, or None if they were not read.
+        named_sum: The sum of their valid totals, or None if they were not read.
     """
 
     epoch: int
@@ -26,6 +36,13 @@ class CountAtRevision:
     revision: int
     count: int
     as_of: datetime
+    named_counters: int | None = None
+    named_sum: int | None = None
+
+    def with_totals(self, totals: Iterable[NamedTotal]) -> Self:
+        """Return a copy that has the number and the sum of the named counters among these."""
+        named_totals = [total or 0 for name, total in totals if name]
+        return replace(self, named_counters=len(named_totals), named_sum=sum(named_totals))
 
 
 def read_count(etcd: MemberClient, revision: int = 0) -> CountAtRevision:
@@ -46,3 +63,14 @@ def read_count(etcd: MemberClient, revision: int = 0) -> CountAtRevision:
         sum(map(keys.first_number, total or shards)),
         as_of,
     )
+
+
+def read_totals(etcd: MemberClient, revision: int) -> Iterator[NamedTotal]:
+    """Yield all counters at a revision, sorted by name. Raises EtcdError."""
+    request = prefix_request(keys.TOTAL_PREFIX, revision)
+    request.limit = TOTALS_PER_PAGE
+    while (
+        pairs := etcd.transact(TxnRequest(success=[RequestOp(request_range=request)])).responses[0].response_range.kvs
+    ):
+        yield from ((keys.counter_name(pair.key), keys.parse_total(pair.value)) for pair in pairs)
+        request.key = pairs[-1].key + b"\0"

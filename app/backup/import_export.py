@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 
-from backup.count_at_revision import CountAtRevision
+from backup.count_at_revision import TOTALS_PER_PAGE, CountAtRevision, NamedTotal
 from etcd import keys
 from member import command
 from member.command import FirstMember
@@ -39,6 +39,13 @@ def verify(file: Path, scratch: Path, identity: Identity | None) -> CountAtRevis
         return _read_content(etcd, revision)
 
 
+def totals_in(snapshot: Path, scratch: Path, identity: Identity | None) -> dict[str, int | None]:
+    """Return the totals in a snapshot, by the names of their counters. A total is None if it is invalid."""
+    with _run_on_copy(snapshot, scratch, identity) as etcd:
+        migrate_format_1(etcd)
+        return dict(_read_totals(etcd))
+
+
 @contextmanager
 def _run_on_copy(snapshot: Path, scratch: Path, identity: Identity | None) -> Iterator[StandaloneEtcd]:
     """Run an etcd on a copy of a snapshot, and delete the copy afterwards."""
@@ -61,4 +68,9 @@ def _read_content(etcd: StandaloneEtcd, revision: int) -> CountAtRevision:
             f"it has no data of ha-counter: its key `epoch` is {stored.decode(errors='replace')!r}"
         ) from None
     count = keys.parse_total(etcd.read("n/")) or 0  # 0 if it is invalid, as in `read_count`
-    return CountAtRevision(epoch, 0, revision, count, datetime.now(UTC))
+    return CountAtRevision(epoch, 0, revision, count, datetime.now(UTC)).with_totals(_read_totals(etcd))
+
+
+def _read_totals(etcd: StandaloneEtcd) -> Iterator[NamedTotal]:
+    for pair in etcd.scan_prefix(keys.TOTAL_PREFIX.decode(), TOTALS_PER_PAGE):
+        yield keys.counter_name(pair.key), keys.parse_total(pair.value)

@@ -5,7 +5,7 @@ import random
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from backup.count_at_revision import CountAtRevision, read_count
+from backup.count_at_revision import CountAtRevision, read_count, read_totals
 from backup.problems import SnapshotError
 from etcd.endpoints import Endpoint
 from etcd.errors import EtcdError, EtcdUnavailableError
@@ -51,7 +51,7 @@ def _download_from(endpoint: Endpoint, target: Path) -> CountAtRevision:
         revision = revision_of(target)
         if revision < newest_revision:
             raise EtcdUnavailableError(f"its snapshot ends with revision {revision}, but {newest_revision} is known")
-        return read_count(member, revision)
+        return read_count(member, revision).with_totals(read_totals(member, revision))
 
 
 def write_verified(parts: Iterable[bytes], target: Path) -> None:

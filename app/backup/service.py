@@ -103,7 +103,8 @@ class Backup:
         self._metrics.snapshots.labels(reason, "saved").inc()
         self._metrics.proofs.labels("proven").inc()
         self._problems.end("snapshot")
-        _log.info("snapshot %s (%s): revision %d, count %d", snapshot.name, reason, snapshot.revision, snapshot.count)
+        counts = f"count {snapshot.count}, {snapshot.named_counters} named counters with a sum of {snapshot.named_sum}"
+        _log.info("snapshot %s (%s): revision %d, %s", snapshot.name, reason, snapshot.revision, counts)
         return snapshot
 
     def find_snapshot(self, name: str) -> Snapshot:
@@ -130,6 +131,15 @@ class Backup:
         """Yield the journal's lines after a snapshot. There are none after an upload. Raises OSError."""
         return starmap(encode, changes_after(self._settings.snapshots_dir, snapshot.cluster, snapshot.revision))
 
+    def totals_in(self, snapshot: Snapshot) -> dict[str, int | None]:
+        """Return the totals in a snapshot, by the names of their counters. Raises OSError, too."""
+        file = self.verified_file(snapshot)
+        try:
+            with self._write_lock:
+                return import_export.totals_in(file, self._settings.scratch_dir, self._settings.identity)
+        except DataOperationError as error:
+            raise SnapshotError(f"{snapshot.name}: {error}") from error
+
     def export(self, name: str) -> dict[str, Any]:
         """Make a file from which a deployment can start. With "latest", it includes the journal after the snapshot.
 
@@ -154,7 +164,8 @@ class Backup:
             self._metrics.restore_files.labels("failed").inc()
             raise SnapshotError(f"{snapshot.name}: {error}") from error
         self._metrics.restore_files.labels("made").inc()
-        return {"name": export_name, "sha256": sha256, "size": size, "count": content.count, "source": snapshot.name}
+        counts = {"count": content.count, "named_counters": content.named_counters, "named_sum": content.named_sum}
+        return {"name": export_name, "sha256": sha256, "size": size, "source": snapshot.name, **counts}
 
     def upload(self, parts: Iterator[bytes]) -> Snapshot:
         """Save a snapshot that was taken elsewhere.

@@ -33,13 +33,15 @@ _CLUSTERS_FILE = "epochs.json"
 class Snapshot:
     name: str
     time: datetime
-    reason: str  # schedule, request, down, stop, epoch, log or upload; earlier versions had restore, too
+    reason: str  # schedule, request, down, stop, epoch, log, upload or offsite; earlier versions had restore, too
     epoch: int
     cluster: int  # etcd's ID, or 0 if the snapshot was taken elsewhere
     revision: int  # the newest one in the file
     count: int  # of the counter without a name
     size: int
     sha256: str
+    named_counters: int | None = None  # None in descriptions of earlier versions
+    named_sum: int | None = None  # of the named counters' totals
 
     @property
     def is_own(self) -> bool:
@@ -123,18 +125,28 @@ class Snapshots:
     def add(self, file: Path, reason: str, content: CountAtRevision) -> Snapshot:
         """Copy a snapshot with this content to the volume. It is listed once the copy is complete.
 
-        Raises SnapshotError if its cluster can't be this deployment's.
+        Its time is `content.as_of`. Raises SnapshotError if its cluster can't be this deployment's.
         """
         if content.cluster:
             self._add_cluster(content.epoch, content.cluster)
-        now = datetime.now(UTC)
-        name = f"snapshot-E{content.epoch:06}-R{content.revision:020}-{now:%Y%m%dT%H%M%SZ}-{secrets.token_hex(2)}"
+        time = content.as_of.astimezone(UTC)
+        name = f"snapshot-E{content.epoch:06}-R{content.revision:020}-{time:%Y%m%dT%H%M%SZ}-{secrets.token_hex(2)}"
         sha256 = files.write(self.path(name), files.read(file))
         size = file.stat().st_size
         snapshot = Snapshot(
-            name, now, reason, content.epoch, content.cluster, content.revision, content.count, size, sha256
+            name,
+            time,
+            reason,
+            content.epoch,
+            content.cluster,
+            content.revision,
+            content.count,
+            size,
+            sha256,
+            content.named_counters,
+            content.named_sum,
         )
-        description = asdict(snapshot) | {"time": now.isoformat(), "cluster": f"{content.cluster:016x}"}
+        description = asdict(snapshot) | {"time": time.isoformat(), "cluster": f"{content.cluster:016x}"}
         files.write(self.folder / f"{name}.json", [json.dumps(description, indent=2).encode()])
         self.verified.add(name)
         self.usable = {**self.usable, name: snapshot}
@@ -194,7 +206,9 @@ class Snapshots:
         description |= {"time": datetime.fromisoformat(description["time"]), "cluster": int(description["cluster"], 16)}
         # In restore files of earlier versions, `bump` is what a restore adds to the revision.
         description["revision"] += description.get("bump", 0)
-        snapshot = Snapshot(**{field.name: description[field.name] for field in fields(Snapshot)})
+        snapshot = Snapshot(
+            **{field.name: description[field.name] for field in fields(Snapshot) if field.name in description}
+        )
         if snapshot.is_own and self._clusters and snapshot.cluster not in self._clusters:
             raise ValueError(f"it belongs to another deployment, whose cluster is {snapshot.cluster:x}")
         if size != snapshot.size:

@@ -84,6 +84,13 @@ class StandaloneEtcd:
             _range(prefix) | ({"limit": 1, "sort_order": "DESCEND", "sort_target": "MOD"} if newest else {})
         )
 
+    def scan_prefix(self, prefix: str, page_size: int) -> Iterator[KeyValue]:
+        """Yield all keys with this prefix. Only a page of them is in memory at a time."""
+        request = _range(prefix) | {"limit": page_size}
+        while page := self._read(request):
+            yield from page
+            request["key"] = base64.b64encode(page[-1].key + b"\0").decode()
+
     def write(self, puts: Mapping[str, str], deleted_prefixes: Iterable[str] = ()) -> None:
         """Write keys, and delete all keys with the given prefixes, in one transaction."""
         operations: list[Any] = [{"requestDeleteRange": _range(prefix)} for prefix in deleted_prefixes]

@@ -30,5 +30,5 @@ def take_last_snapshot(kube: Kube, namespace: str) -> bool:
     except CommandError as error:
         print(f"warning: no snapshot of the current data was taken: {error}")
         return False
-    print(f"snapshot {snapshot['name']} is saved: count {snapshot['count']}")
+    print(f"snapshot {snapshot['name']} is saved: {commands.describe_count(snapshot)}")
     return True

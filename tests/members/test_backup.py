@@ -1,12 +1,15 @@
 """Backup with real members: its snapshots and its journal together have all increments."""
 
+import json
 import threading
 import time
 from contextlib import closing
 
 import pytest
 from aetcd.rpc import TxnRequest
+from falcon.testing import TestClient
 
+from backup.api import create_app
 from backup.problems import SnapshotError
 from etcd import keys
 from etcd.client import EtcdClient
@@ -147,3 +150,47 @@ def test_export_includes_increments_of_format_1_replicas(start_cluster, start_ba
         wait_for_count(45, backup)
     assert [one["count"] for one in backup.overview()["snapshots"]] == [42], "the journal has the rest"
     assert backup.export("latest")["count"] == 45
+    assert backup.totals_in(backup.find_snapshot("latest")) == {"": 42}
+
+
+def put_totals(endpoints, totals):
+    puts = [put(keys.total_key(name), str(total).encode()) for name, total in totals.items()]
+    with closing(EtcdClient(endpoints)) as etcd:
+        for start in range(0, len(puts), 100):
+            etcd.transact(TxnRequest(success=puts[start : start + 100]))
+
+
+def test_snapshot_export_and_upload_know_named_counters(start_cluster, start_backup):
+    endpoints = start_cluster().endpoints
+    totals = {f"customer-{number}": 2 for number in range(30_000)} | {"credit-notes": 311, "": 7}
+    put_totals(endpoints, totals | {"broken": "x"})
+    backup = start_backup(endpoints)
+    wait_for_count(7, backup)
+    snapshot = backup.take_snapshot("request")
+    assert (snapshot.count, snapshot.named_counters, snapshot.named_sum) == (7, 30_002, 60_311)
+    put_totals(endpoints, {"credit-notes": 351, "new": 1})
+    exported = backup.export("latest")
+    assert (exported["named_counters"], exported["named_sum"]) == (30_003, 60_352)
+    uploaded = backup.upload(files.read(*backup.exported.values()))
+    assert (uploaded.named_counters, uploaded.named_sum) == (30_003, 60_352)
+    client = TestClient(create_app(backup))
+    assert client.simulate_get(f"/totals/{snapshot.name}").json["totals"] == totals | {"broken": None}
+    assert client.simulate_get(f"/totals/{uploaded.name}").json["totals"]["credit-notes"] == 351
+    assert len(client.simulate_get("/snapshots").content) < 5000, "the controller reads this twice a second"
+
+
+def test_snapshot_of_earlier_release_has_totals_without_etcd(start_cluster, start_backup, tmp_path):
+    cluster = start_cluster()
+    put_totals(cluster.endpoints, {"credit-notes": 311, "": 1})
+    first = start_backup(cluster.endpoints)
+    wait_for_count(1, first)
+    first.close()
+    cluster.close()
+    [path] = (tmp_path / "volume").glob("snapshot-*.json")
+    description = json.loads(path.read_text())
+    del description["named_counters"], description["named_sum"]
+    path.write_text(json.dumps(description))
+    second = start_backup(cluster.endpoints)
+    wait_until(second._is_loaded.is_set, "backup has read the volume")
+    snapshot = second.find_snapshot("latest")
+    assert (snapshot.named_counters, second.totals_in(snapshot)) == (None, {"credit-notes": 311, "": 1})

@@ -23,11 +23,12 @@ from tests.local.conftest import is_reserved
 from tests.ops.terminal import answer_questions
 
 CONTENT = bytes(range(100))
+NAMED = {"named_counters": 2, "named_sum": 318}
 
 
 def snapshot(name, count):
     fixed_fields = {"time": "2030-01-01T00:00:00.000Z", "reason": "schedule", "revision": 100, "size": 3 << 20}
-    return {"name": name, "count": count, "proven": "yes", "log": "", "sha256": "0", **fixed_fields}
+    return {"name": name, "count": count, "proven": "yes", "log": "", "sha256": "0", **fixed_fields, **NAMED}
 
 
 class Backup:
@@ -48,7 +49,7 @@ class Backup:
         return snapshot(f"snapshot-of-{reason}", 12)
 
     def export(self, name):
-        return {"name": "export-1", "sha256": self.sha256, "size": len(CONTENT), "count": 12, "source": name}
+        return {"name": "export-1", "sha256": self.sha256, "size": len(CONTENT), "count": 12, "source": name, **NAMED}
 
 
 @pytest.fixture
@@ -84,8 +85,8 @@ def run(kube, monkeypatch):
 def test_snapshot_is_taken_and_listed(run, capsys):
     assert run("take") == 0
     heading, taken = capsys.readouterr().out.splitlines()
-    assert heading.split() == ["name", "time", "reason", "revision", "count", "size", "proven", "log", "after", "it"]
-    assert taken.startswith("snapshot-of-request  2030-01-01T00:00:00.000Z  schedule       100     12  3.0 MiB  yes")
+    assert heading.endswith("  reason    revision  count  named counters  their sum     size  proven  log after it")
+    assert taken.endswith("Z  schedule       100     12               2        318  3.0 MiB  yes")
     assert run("list") == 0
     assert capsys.readouterr().out.splitlines()[3:] == [
         "journal: complete to 120 at 2030-01-01T00:00:01Z, 0.4 s ago",
@@ -93,7 +94,35 @@ def test_snapshot_is_taken_and_listed(run, capsys):
     ]
     assert run("list", "--format=json") == 0
     [first, _] = json.loads(capsys.readouterr().out)["snapshots"]
-    assert [*first] == ["name", "time", "reason", "revision", "count", "size", "proven", "log"]
+    assert [*first] == ["name", "time", "reason", "revision", "count", *NAMED, "size", "proven", "log"]
+
+
+@pytest.mark.usefixtures("backup")
+def test_earlier_releases_named_counters_are_unknown(run, capsys, monkeypatch, tmp_path):
+    monkeypatch.setitem(globals(), "NAMED", {})
+    assert run("list") == 0
+    assert capsys.readouterr().out.splitlines()[1].split()[4:7] == ["10", "unknown", "unknown"]
+    assert run("list", "--format=json") == 0
+    listed = json.loads(capsys.readouterr().out)
+    assert (listed["snapshots"][0]["named_counters"], listed["offsite"]) == (None, None)
+    assert run("export", f"--file={tmp_path / 'count.db'}") == 0
+    assert "count 12, named counters unknown, made from" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("age", "problem", "line"),
+    [
+        (2.4, None, "bucket: s3://numbers/prod, newest copy 2 s old"),
+        (None, "no answer", "bucket: s3://numbers/prod, no complete copy since backup started; no answer"),
+    ],
+)
+def test_list_describes_the_bucket(run, backup, capsys, age, problem, line):
+    offsite = {"url": "s3://numbers/prod", "age": age, "problem": problem}
+    backup.overview = Mock(return_value=backup.overview("") | {"offsite": offsite})
+    assert run("list") == 0
+    assert line in capsys.readouterr().out.splitlines()
+    assert run("list", "--format=json") == 0
+    assert json.loads(capsys.readouterr().out)["offsite"] == offsite
 
 
 def test_export_writes_complete_file_or_nothing(run, backup, capsys, tmp_path, monkeypatch):
@@ -103,7 +132,9 @@ def test_export_writes_complete_file_or_nothing(run, backup, capsys, tmp_path, m
     assert run("export", f"--file={file}") == 0
     assert synced[0] == len(CONTENT)
     assert file.read_bytes() == CONTENT
-    assert f"make restore FILE='{file}'" in capsys.readouterr().out
+    output = capsys.readouterr().out
+    assert "100 bytes, count 12, 2 named counters with a sum of 318, made from latest" in output
+    assert f"make restore FILE='{file}'" in output
     assert run("export", f"--file={file}") == 1
     assert "the file exists. To overwrite it, add YES=1" in capsys.readouterr().err
     backup.sha256 = "another"
@@ -202,6 +233,6 @@ def test_failed_last_snapshot_causes_a_warning(kube, backup, capsys):
     backup.take_snapshot = Mock(side_effect=SnapshotError("no member can give a snapshot"))
     assert not local_backup.take_last_snapshot(kube, NAMESPACE)
     assert capsys.readouterr().out.splitlines() == [
-        "snapshot snapshot-of-down is saved: count 12",
+        "snapshot snapshot-of-down is saved: count 12, 2 named counters with a sum of 318",
         "warning: no snapshot of the current data was taken: etcd-backup: no member can give a snapshot",
     ]

@@ -43,6 +43,17 @@ def test_saved_snapshots_are_listed_with_their_description(add, volume):
     assert volume.path(first.name).read_bytes() == b"database"
 
 
+def test_snapshot_has_the_time_of_its_content(add, volume, tmp_path):
+    add()
+    time = datetime(2026, 3, 4, 5, 6, 7, tzinfo=UTC)
+    older = volume.add(tmp_path / "taken", "offsite", CountAtRevision(1, 0xA, 5, 3, time, 2, 351))
+    reloaded = Snapshots(volume.folder)
+    reloaded.reload()
+    assert next(iter(reloaded.usable.values())) == older
+    assert (older.time, older.named_counters, older.named_sum) == (time, 2, 351)
+    assert "-20260304T050607Z-" in older.name
+
+
 def test_newest_snapshot_is_of_newest_epoch(add, volume):
     add(9)
     newest = add(5, epoch=2, cluster=0xB)
