@@ -51,13 +51,17 @@ class Follower:
             self._watch.close()
         self._etcd.close()
 
+    def read_count(self) -> CountAtRevision:
+        """Return the count that a quorum has now. Raises EtcdError."""
+        return read_count(self._etcd)
+
     def catch_up(self) -> None:
         """Wait until the journal has all that a quorum has now, and sync it to the disk. Raises FAILURES.
 
         If the watched member does not send everything within `_MAX_LAG` seconds, end its watch.
         """
         try:
-            current = read_count(self._etcd)
+            current = self.read_count()
             end = time.monotonic() + _MAX_LAG
             while not (
                 is_caught_up := self._journal.cluster == current.cluster and self._journal.revision >= current.revision
@@ -84,7 +88,7 @@ class Follower:
 
     def _follow_member(self) -> None:
         """Write all changes that one member sends to the journal. The next call watches another member."""
-        current = read_count(self._etcd)
+        current = self.read_count()
         if current.cluster != self._journal.cluster:
             self._journal.begin(current.cluster, current.revision)
         with MemberClient(next(self._endpoints)) as member:

@@ -17,8 +17,10 @@ from typing import BinaryIO
 
 from aetcd.rpc import Event
 
+from backup.backlog import Backlog
 from member import journal
 from member.journal import Changes
+from service import files
 
 _FILE_NAME = re.compile(r"journal-C(?P<cluster>[0-9a-f]{16})-A(?P<after>[0-9]{20})-[0-9a-z]+")
 
@@ -33,15 +35,19 @@ class Journal:
         synced_revision: The newest revision that is on the disk.
     """
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, backlog: Backlog | None = None) -> None:
+        """`backlog` gets each line, too."""
         self.cluster = self.start_revision = self.revision = self.synced_revision = 0
         self._folder = folder
+        self._backlog = backlog
         self._file: BinaryIO | None = None
         self._lock = threading.Lock()
 
     def begin(self, cluster: int, after: int) -> None:
         """Begin the journal of a cluster, with the first change after this revision."""
         self.rotate()
+        if self._backlog is not None:
+            self._backlog.begin(cluster, after)
         self.start_revision = self.revision = self.synced_revision = after
         self.cluster = cluster
 
@@ -60,9 +66,10 @@ class Journal:
             if not self.cluster:
                 raise OSError("the journal was interrupted, and a new one has not begun yet")
             if file is None:
-                name = f"journal-C{self.cluster:016x}-A{self.revision:020}-{secrets.token_hex(4)}"
-                file = self._file = (self._folder / name).open("xb")
+                file = self._file = (self._folder / _new_name(self.cluster, self.revision)).open("xb")
             file.write(content)
+            if self._backlog is not None:
+                self._backlog.add(revision, content)
             self.revision = revision
 
     def sync(self) -> None:
@@ -129,6 +136,16 @@ def last_revision(folder: Path, cluster: int, revision: int) -> int:
     Later calls return the first result again, since reading the journal takes seconds.
     """
     return max([revision, *(number for number, _ in changes_after(folder, cluster, revision))])
+
+
+def add_file(folder: Path, cluster: int, after: int, source: Path) -> None:
+    """Copy a file into the journal. It has a cluster's changes after this revision. Raises OSError."""
+    files.write(folder / _new_name(cluster, after), files.read(source))
+    last_revision.cache_clear()
+
+
+def _new_name(cluster: int, after: int) -> str:
+    return f"journal-C{cluster:016x}-A{after:020}-{secrets.token_hex(4)}"
 
 
 def _cluster_files(folder: Path, cluster: int) -> list[tuple[int, Path]]:

@@ -1,10 +1,12 @@
 """Backup's metrics, for Prometheus."""
 
 import math
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Iterator
 from itertools import product
 
 from prometheus_client import CollectorRegistry, Counter, Gauge
+from prometheus_client.core import GaugeMetricFamily
+from prometheus_client.registry import Collector
 
 
 class Metrics:
@@ -30,8 +32,14 @@ class Metrics:
         )
         self.proofs = self._counter("proofs", "Snapshots that were verified.", outcome=("proven", "failed"))
         self.restore_files = self._counter("restore_files", "Attempts to export a file.", outcome=("made", "failed"))
-        work_kinds = ("snapshot", "log", "upload", "retention", "volume")
+        work_kinds = ("snapshot", "log", "upload", "retention", "volume", "offsite", "offsite_log")
         self.failures = self._counter("failures", "Times that a kind of work began to fail.", what=work_kinds)
+
+    def add_offsite(self, age: Callable[[], float], reason: Callable[[], str]) -> None:
+        """Add the metrics that only a backup with a bucket has."""
+        description = "Time since the bucket last had everything, or since backup started if it has not since then."
+        self._gauge("offsite_age_seconds", description).set_function(age)
+        self.registry.register(_OffsiteProblem(reason))
 
     def _gauge(self, name: str, description: str) -> Gauge:
         gauge = Gauge(f"backup_{name}", description, registry=self.registry)
@@ -44,3 +52,16 @@ class Metrics:
         for values in product(*labels.values()):
             counter.labels(*values)
         return counter
+
+
+class _OffsiteProblem(Collector):
+    """One series, whose label changes. So an alert can show the reason."""
+
+    def __init__(self, reason: Callable[[], str]) -> None:
+        self._reason = reason
+
+    def collect(self) -> Iterator[GaugeMetricFamily]:
+        description = "Always 1. The label says why the copy in the bucket falls behind, or is `none`."
+        family = GaugeMetricFamily("backup_offsite_problem", description, labels=["reason"])
+        family.add_metric([self._reason()], 1)
+        yield family

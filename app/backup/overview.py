@@ -13,6 +13,7 @@ from backup.count_at_revision import CountAtRevision
 from backup.follower import Follower
 from backup.journal import Journal, last_revision
 from backup.metrics import Metrics
+from backup.offsite.offsite import Offsite
 from backup.problems import Problems
 from backup.snapshots import Snapshot, Snapshots
 
@@ -20,11 +21,14 @@ from backup.snapshots import Snapshot, Snapshots
 class Overview:
     """Describes the snapshots and the journal. Safe for use by many threads."""
 
-    def __init__(self, snapshots: Snapshots, journal: Journal, follower: Follower, problems: Problems) -> None:
+    def __init__(
+        self, snapshots: Snapshots, journal: Journal, follower: Follower, problems: Problems, offsite: Offsite | None
+    ) -> None:
         self._snapshots = snapshots
         self._journal = journal
         self._follower = follower
         self._problems = problems
+        self._offsite = offsite
         self._read_lock = Lock()
 
     def describe_all(self) -> dict[str, Any]:
@@ -44,6 +48,7 @@ class Overview:
                 "problem": self._current_problem(),
             },
             "passed_over": [f"{name}: {reason}" for name, reason in self._snapshots.unusable.items()],
+            "offsite": self._offsite and self._offsite.status(),
         }
 
     def describe(self, snapshot: Snapshot) -> dict[str, Any]:
@@ -56,8 +61,13 @@ class Overview:
         return asdict(snapshot) | derived
 
     def status(self) -> dict[str, Any]:
-        """Return what would be lost with etcd now: two ages in seconds, and the problem that the journal has."""
-        return {"snapshot_age": self.snapshot_age(), "log_lag": self.journal_lag(), "problem": self._current_problem()}
+        """Return what would be lost with etcd now: two ages in seconds, the journal's problem, and the bucket."""
+        return {
+            "snapshot_age": self.snapshot_age(),
+            "log_lag": self.journal_lag(),
+            "problem": self._current_problem(),
+            "offsite": self._offsite and self._offsite.status(),
+        }
 
     def snapshot_age(self) -> float | None:
         """Return the age of the newest snapshot in seconds, or None if there is none."""
@@ -76,6 +86,8 @@ class Overview:
         metrics.snapshot_bytes.set_function(lambda: snapshot.size if (snapshot := newest()) else math.nan)
         metrics.log_lag.set_function(lambda: _or_nan(self.journal_lag()))
         metrics.passed_over.set_function(lambda: len(self._snapshots.unusable))
+        if self._offsite is not None:
+            self._offsite.set_gauges(metrics)
 
     def _last_complete(self) -> CountAtRevision | None:
         """Return the count when the journal last had everything, or None if it does not continue from a snapshot."""

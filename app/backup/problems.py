@@ -22,11 +22,11 @@ FAILURES = (OSError, SnapshotError, DataOperationError, EtcdError)
 
 
 # Metrics call the journal "log".
-_TITLES = {"log": "journal"}
+_TITLES = {"log": "journal", "offsite": "bucket's snapshots", "offsite_log": "bucket's journal"}
 
 
 class Problems:
-    """The kinds of work that fail at the moment: snapshot, log (the journal), retention or volume.
+    """The kinds of work that fail at the moment, such as snapshot, log (the journal), retention or volume.
 
     Each problem is logged when it begins, and when it ends. Safe for use by many threads.
     """

@@ -6,14 +6,17 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from datetime import timedelta
 from itertools import starmap
 from pathlib import Path
 from typing import Any
 
 from backup import import_export, legacy_log, member_snapshot
+from backup.backlog import Backlog
 from backup.follower import Follower
 from backup.journal import Journal, changes_after
 from backup.metrics import Metrics
+from backup.offsite.offsite import Offsite
 from backup.overview import Overview
 from backup.problems import FAILURES, Problems, SnapshotError, UnknownSnapshotError
 from backup.settings import Settings
@@ -34,6 +37,9 @@ CLEANUP_INTERVAL = 60.0
 # The journal is kept for this many of the newest snapshots, because one of them may turn out to be damaged.
 _SNAPSHOTS_WITH_JOURNAL = 3
 
+# If the newest snapshot is older than this, a new one is taken for the bucket.
+_MAX_UPLOAD_AGE = timedelta(minutes=10)
+
 
 class Backup:
     """Takes snapshots in a thread of its own. Safe for use by many threads.
@@ -50,14 +56,26 @@ class Backup:
         self._metrics = metrics
         self._problems = Problems(metrics)
         self._snapshots = Snapshots(settings.snapshots_dir)
-        self._journal = Journal(settings.snapshots_dir)
+        backlog = Backlog() if settings.offsite_url else None
+        self._journal = Journal(settings.snapshots_dir, backlog)
         self._follower = Follower(settings.etcd_endpoints, metrics, self._journal, self._problems)
         self._is_loaded = threading.Event()
         self._write_lock = threading.Lock()
         self._stopping = threading.Event()
         settings.scratch_dir.mkdir(parents=True, exist_ok=True)
         self.exported: Mapping[str, Path] = {}
-        self.summary = Overview(self._snapshots, self._journal, self._follower, self._problems)
+        self._offsite: Offsite | None = None
+        if backlog is not None:
+            self._offsite = Offsite(
+                settings,
+                self._snapshots,
+                self._write_lock,
+                self._recent_snapshot,
+                self._follower,
+                backlog,
+                self._problems,
+            )
+        self.summary = Overview(self._snapshots, self._journal, self._follower, self._problems, self._offsite)
         self.summary.set_gauges(metrics)
         metrics.snapshot_interval.set(settings.snapshot_interval)
         self._snapshot_thread = threading.Thread(target=self._maintain_snapshots, name="snapshots", daemon=True)
@@ -80,6 +98,9 @@ class Backup:
         """Return the state of snapshots and journal. The snapshot `needed` is kept until a call names another one."""
         self._require_loaded()
         self._snapshots.needed = needed or self._snapshots.needed
+        if self._offsite is not None and self._offsite.is_filling_volume:
+            progress = self._offsite.status()["problem"] or "its log shows the progress"
+            raise SnapshotError(f"backup is looking for newer data in its bucket: {progress}")
         return self.summary.describe_all()
 
     def is_leader(self, member: str) -> bool:
@@ -183,6 +204,16 @@ class Backup:
             self._metrics.failures.labels("upload").inc()
             raise
 
+    def _recent_snapshot(self, backlog: Backlog) -> Snapshot | None:
+        """Return a verified snapshot that a backlog continues, or None if the thread below is about to take one."""
+        snapshot = self._snapshots.newest()
+        if snapshot is None or not self._journal.cluster or self._snapshot_reason():
+            return None
+        if snapshot.age > _MAX_UPLOAD_AGE or not backlog.continues(snapshot.cluster, snapshot.revision):
+            snapshot = self.take_snapshot("schedule")
+        self.verified_file(snapshot)
+        return snapshot
+
     # The thread that takes snapshots
 
     def _maintain_snapshots(self) -> None:
@@ -192,6 +223,8 @@ class Backup:
                 return
         self._is_loaded.set()
         self._follower.start()
+        if self._offsite is not None:
+            self._offsite.start(self._stopping)
         next_snapshot, failed_reason = time.monotonic() + self._settings.snapshot_interval, ""
         # By the first cleanup, the controller has named the snapshot that it needs.
         next_cleanup = time.monotonic() + CLEANUP_INTERVAL

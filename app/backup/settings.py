@@ -1,12 +1,35 @@
 """The settings of backup."""
 
+import re
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
+from urllib.parse import urlsplit
 
 from etcd.endpoints import EtcdSettings
-from service.environment import parse_folder, variable, whole_number
+from service.environment import SettingsError, parse_folder, variable, whole_number
 
 _MAX_INTERVAL = 24 * 60 * 60
+
+_STACK = r"[-\w.]+/[-\w.]+"
+
+
+def _matching(pattern: str) -> Callable[[str], str]:
+    """Return a function that accepts an empty text or one with this pattern, and raises ValueError for any other."""
+
+    def parse(value: str) -> str:
+        if value and not re.fullmatch(pattern, value, re.ASCII):
+            raise ValueError("is invalid")
+        return value
+
+    return parse
+
+
+def _parse_endpoint(value: str) -> str:
+    """Return a URL without a path. obstore would panic at an invalid one."""
+    if urlsplit(_matching(r"https?://([-\w.]+|\[[0-9a-fA-F:]+\])(:[0-9]+)?")(value)).port == 0:
+        raise ValueError("has an invalid port")
+    return value
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -23,3 +46,33 @@ class Settings(EtcdSettings):
         f"seconds between two snapshots, 1 to {_MAX_INTERVAL} (default: 300)",
         "300",
     )
+    offsite_url: str = variable(
+        "OFFSITE_URL", _matching(r"s3://[-\w.]+(/[^/\s]+)*"), "like s3://BUCKET/PREFIX (no bucket if not set)", ""
+    )
+    offsite_endpoint: str = variable(
+        "OFFSITE_ENDPOINT", _parse_endpoint, "the S3 server's URL, without a path (default: Amazon's)", ""
+    )
+    offsite_region: str = variable(
+        "OFFSITE_REGION", _matching(r"[-\w.]+"), "the bucket's region (default: us-east-1)", "us-east-1"
+    )
+    offsite_access_key_id: str = variable("OFFSITE_ACCESS_KEY_ID", str.strip, "the ID of the bucket's key", "")
+    offsite_secret_access_key: str = variable("OFFSITE_SECRET_ACCESS_KEY", str.strip, "the key's secret", "")
+    offsite_owner: str = variable("OFFSITE_OWNER", _matching(_STACK), "this deployment's PROJECT/STACK", "")
+    offsite_former_owner: str = variable(
+        "OFFSITE_FORMER_OWNER", _matching(_STACK), "the PROJECT/STACK whose bucket this one takes over, if any", ""
+    )
+
+    def __post_init__(self) -> None:
+        """Raise SettingsError if a bucket lacks a setting. Without keys, obstore would ask the node for its own."""
+        required = {
+            "OFFSITE_ACCESS_KEY_ID": self.offsite_access_key_id,
+            "OFFSITE_SECRET_ACCESS_KEY": self.offsite_secret_access_key,
+            "OFFSITE_OWNER": self.offsite_owner,
+        }
+        problems = [
+            f"{name} is not set or invalid, but must be printable ASCII without spaces if OFFSITE_URL is set"
+            for name, value in required.items()
+            if self.offsite_url and not re.fullmatch("[!-~]+", value)
+        ]
+        if problems:
+            raise SettingsError(problems)

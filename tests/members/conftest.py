@@ -66,22 +66,23 @@ def programs_on_path(programs, monkeypatch):
 
 @pytest.fixture
 def start_backup(programs, tmp_path, monkeypatch):
-    """Start backup in this process, for a single test. All its starts use the same volume, and clean it up often."""
+    """Start backup in this process, for a single test. By default, all its starts use the same volume."""
     _put_on_path(programs, monkeypatch)
     monkeypatch.setattr("backup.service.CLEANUP_INTERVAL", 0.5)
     monkeypatch.setattr("backup.snapshots.MIN_FREE_SHARE", 0)  # however full this machine is
-    (tmp_path / "volume").mkdir()
     with ExitStack() as stack:
 
-        def start(endpoints):
+        def start(endpoints, volume="volume", **offsite_settings):
+            (tmp_path / volume).mkdir(exist_ok=True)
             scratch = Path(tempfile.mkdtemp(dir=tmp_path))
             settings = Settings(
                 pod="pod",
                 pod_ip="127.0.0.1",
                 etcd_endpoints=tuple(endpoints),
-                snapshots_dir=tmp_path / "volume",
+                snapshots_dir=tmp_path / volume,
                 scratch_dir=scratch,
                 snapshot_interval=3600,
+                **offsite_settings,
             )
             return stack.enter_context(closing(Backup(settings, Metrics())))
 

@@ -1,0 +1,51 @@
+"""The journal's lines that are not in the bucket yet. To read them from the volume again would cost much more."""
+
+import threading
+from collections import deque
+
+# Beyond this, the oldest lines are dropped, and the bucket needs a new snapshot instead.
+MAX_BYTES = 16 << 20
+
+
+class Backlog:
+    """The newest lines of one cluster's journal, in memory. Safe for use by many threads."""
+
+    def __init__(self) -> None:
+        self._cluster = self._start_revision = self._bytes = 0
+        self._lines: deque[tuple[int, bytes]] = deque()
+        self._lock = threading.Lock()
+
+    def begin(self, cluster: int, after: int) -> None:
+        """Drop all lines. The next one is that of a cluster's first change after this revision."""
+        with self._lock:
+            self._cluster, self._start_revision, self._bytes = cluster, after, 0
+            self._lines.clear()
+
+    def add(self, revision: int, line: bytes) -> None:
+        with self._lock:
+            self._lines.append((revision, line))
+            self._bytes += len(line)
+            while self._bytes > MAX_BYTES:
+                self._start_revision = self._remove_oldest()
+
+    def continues(self, cluster: int, revision: int) -> bool:
+        """Return whether no line after this revision of a cluster was missed or dropped."""
+        with self._lock:
+            return cluster == self._cluster and revision >= self._start_revision
+
+    def lines(self, cluster: int) -> list[tuple[int, bytes]]:
+        """Return a cluster's lines, each with its revision."""
+        with self._lock:
+            return list(self._lines) if cluster == self._cluster else []
+
+    def remove(self, cluster: int, last_revision: int) -> None:
+        """Remove a cluster's lines up to this revision, because they are uploaded."""
+        with self._lock:
+            while cluster == self._cluster and self._lines and self._lines[0][0] <= last_revision:
+                self._remove_oldest()
+
+    def _remove_oldest(self) -> int:
+        """Remove the oldest line, and return its revision."""
+        revision, line = self._lines.popleft()
+        self._bytes -= len(line)
+        return revision

@@ -1,0 +1,181 @@
+"""The objects in the bucket. Each has a name of its own, and none is ever changed or deleted.
+
+    snapshots/E<epoch>-R<revision>-C<cluster>-<time>-<random>/<project>/<stack>.db
+    journal/E<epoch>-R<revision>-C<cluster>-<random>
+
+A snapshot is a file as etcd writes it, which ends with its own hash. Its name says which stack owns it. A piece of the
+journal has whole lines (`member/journal.py`), up to the revision in its name. S3 lists objects by name, so the oldest
+come first.
+"""
+
+import re
+import secrets
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from enum import StrEnum
+from pathlib import Path
+
+from obstore.exceptions import BaseError
+from obstore.store import S3Store
+
+from backup.problems import SnapshotError
+from backup.settings import Settings
+from backup.snapshots import Snapshot
+from member.messages import DataVersion
+
+_VERSION = r"E(?P<epoch>[0-9]{6,})-R(?P<revision>[0-9]{20})-C(?P<cluster>[0-9a-f]{16})"
+_SNAPSHOT_NAME = re.compile(rf"snapshots/{_VERSION}-(?P<time>[0-9]{{8}}T[0-9]{{6}}Z)-[0-9a-f]+/(?P<owner>.+)\.db")
+_PIECE_NAME = re.compile(rf"journal/{_VERSION}-[0-9a-f]+")
+
+# A request fails if the bucket sends nothing for so long. That includes the time to upload one part of 5 MiB.
+_READ_TIMEOUT = "30s"
+
+# A snapshot of 8 GiB is downloaded in one request.
+_REQUEST_TIMEOUT = "6h"
+
+# Parts of a snapshot that are uploaded at once. Each is held in memory.
+_CONCURRENT_PARTS = 2
+
+_BLOCK_BYTES = 1 << 20
+
+# A version that is older than all data.
+BEGINNING = DataVersion(0, 0)
+
+
+class Reason(StrEnum):
+    """Why the copy in the bucket falls behind, or can't be used. Alerts show these words."""
+
+    NO_ANSWER = "the bucket does not answer"
+    NO_BUCKET = "the bucket does not exist"
+    KEYS = "the keys are refused"
+    FULL = "the bucket is full"
+    REFUSED = "the bucket refuses a request"
+    DAMAGED = "the bucket has no usable snapshot"
+    OTHER_STACK = "another stack owns the bucket"
+    OTHER_DEPLOYMENT = "another deployment is counting"
+    LOCAL = "the local backup fails"
+
+
+class OffsiteError(SnapshotError):
+    """The bucket can't be read or written. The text begins with the reason and a colon."""
+
+    def __init__(self, reason: Reason, detail: str) -> None:
+        super().__init__(f"{reason}: {detail}")
+
+
+@dataclass(frozen=True)
+class StoredSnapshot:
+    name: str
+    version: DataVersion
+    cluster: int  # etcd's ID
+    time: datetime  # when it was taken
+    owner: str  # PROJECT/STACK
+
+
+@dataclass(frozen=True)
+class StoredPiece:
+    name: str
+    version: DataVersion  # of its last line
+    cluster: int
+
+
+class Bucket:
+    """The part of a bucket that the settings name. Safe for use by many threads. All methods raise OffsiteError."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.url = settings.offsite_url
+        self._endpoint = settings.offsite_endpoint or f"https://s3.{settings.offsite_region}.amazonaws.com"
+        self._owner = settings.offsite_owner
+        bucket, _, prefix = self.url.removeprefix("s3://").partition("/")
+        self._store = S3Store(
+            bucket,
+            prefix=prefix or None,
+            endpoint=self._endpoint,
+            region=settings.offsite_region,
+            access_key_id=settings.offsite_access_key_id,
+            secret_access_key=settings.offsite_secret_access_key,
+            client_options={"allow_http": True, "read_timeout": _READ_TIMEOUT, "timeout": _REQUEST_TIMEOUT},
+            retry_config={"max_retries": 1},  # backup tries again itself, and says why
+        )
+
+    def snapshots(self, since: DataVersion) -> list[StoredSnapshot]:
+        """Return the snapshots that have at least this version, the newest first."""
+        with self._translate_errors():
+            listed = self._store.list("snapshots", offset=f"snapshots/{_format(since)}").collect()
+        # After a stack was renamed, two owners may have uploaded the same revision.
+        listed = sorted(listed, key=lambda each: each["last_modified"], reverse=True)
+        snapshots = [
+            StoredSnapshot(name[0], *_parse(name), datetime.fromisoformat(name["time"]), name["owner"])
+            for each in listed
+            if (name := _SNAPSHOT_NAME.fullmatch(each["path"]))
+        ]
+        return sorted(snapshots, key=lambda snapshot: snapshot.version, reverse=True)
+
+    def pieces(self, after: DataVersion) -> Iterator[StoredPiece]:
+        """Yield the pieces of the journal that have changes after this version, the oldest first."""
+        first = DataVersion(after.epoch, after.revision + 1)
+        with self._translate_errors():
+            for page in self._store.list("journal", offset=f"journal/{_format(first)}"):
+                names = (_PIECE_NAME.fullmatch(each["path"]) for each in page)
+                yield from (StoredPiece(name[0], *_parse(name)) for name in names if name)
+
+    def read(self, name: str) -> Iterator[bytes]:
+        """Yield an object's content in blocks."""
+        with self._translate_errors():
+            yield from map(bytes, self._store.get(name).stream(_BLOCK_BYTES))
+
+    def add_snapshot(self, snapshot: Snapshot, file: Path) -> StoredSnapshot:
+        """Upload a snapshot's file. Raises OSError, too."""
+        version, time = DataVersion(snapshot.epoch, snapshot.revision), snapshot.time.astimezone(UTC)
+        folder = f"{_format(version)}-C{snapshot.cluster:016x}-{time:%Y%m%dT%H%M%SZ}-{secrets.token_hex(4)}"
+        name = f"snapshots/{folder}/{self._owner}.db"
+        with file.open("rb") as content, self._translate_errors():
+            self._store.put(name, content, max_concurrency=_CONCURRENT_PARTS)
+        return StoredSnapshot(name, version, snapshot.cluster, time, self._owner)
+
+    def add_piece(self, version: DataVersion, cluster: int, lines: bytes) -> None:
+        """Upload lines of the journal. `version` is that of the last one."""
+        name = f"journal/{_format(version)}-C{cluster:016x}-{secrets.token_hex(4)}"
+        with self._translate_errors():
+            self._store.put(name, lines, max_concurrency=_CONCURRENT_PARTS)
+
+    @contextmanager
+    def _translate_errors(self) -> Iterator[None]:
+        """Raise OffsiteError instead of obstore's errors. Only their long texts have the server's answer."""
+        try:
+            yield
+        except (BaseError, FileNotFoundError) as error:
+            reason, detail = _explain(str(error))
+            raise OffsiteError(reason, f"{self.url} at {self._endpoint}: {detail}") from error
+
+
+def _explain(error: str) -> tuple[Reason, str]:
+    """Return the reason for one of obstore's errors, and the words of the server or the network."""
+    status = re.search(r"status code: ([0-9]{3}[^:\n]*)", error)
+    if status is None:
+        # The last of the nested errors is the cause, such as "Connection refused".
+        causes = re.findall(r'(?:message|error): "(.+)"|(TimedOut|InvalidCertificate\(\s*\w+)', error)
+        return Reason.NO_ANSWER, " ".join("".join(causes[-1]).split()) if causes else error.partition("\n")[0]
+    answer = [match[1] for tag in ("Code", "Message") if (match := re.search(f"<{tag}>(.*?)</{tag}>", error))]
+    detail = ", ".join([status[1], *answer]).rstrip(".")
+    if "NoSuchBucket" in detail:
+        return Reason.NO_BUCKET, f"{detail}. Create it, or correct offsiteUrl"
+    # Servers have no common code for this. Garage answers 403, Ceph QuotaExceeded, and MinIO XMinioStorageFull.
+    if re.search("quota|StorageFull", detail, re.IGNORECASE):
+        return Reason.FULL, detail
+    if status[1].startswith(("401", "403")):
+        return Reason.KEYS, f"{detail}. Check offsiteAccessKeyId, offsiteSecretAccessKey, and the key's rights"
+    if status[1].startswith("5"):
+        return Reason.NO_ANSWER, detail
+    return Reason.REFUSED, f"{detail}. Check offsiteRegion and offsiteEndpoint"
+
+
+def _format(version: DataVersion) -> str:
+    return f"E{version.epoch:06}-R{version.revision:020}"
+
+
+def _parse(name: re.Match[str]) -> tuple[DataVersion, int]:
+    """Return the version and the cluster in an object's name."""
+    return DataVersion(int(name["epoch"]), int(name["revision"])), int(name["cluster"], 16)
