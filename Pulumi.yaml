@@ -60,6 +60,12 @@ config:
   snapshotExport: {type: string, default: ""}
   snapshotClaim: {type: string, default: ""}
   snapshotInterval: {type: string, default: "300"}
+  offsiteUrl: {type: string, default: ""}
+  offsiteEndpoint: {type: string, default: ""}
+  offsiteRegion: {type: string, default: ""}
+  offsiteAccessKeyId: {type: string, default: ""}
+  offsiteSecretAccessKey: {type: string, default: ""}
+  offsiteFormerOwner: {type: string, default: ""}
   backupCpuRequest: {type: string, default: 40m}
   backupCpuLimit: {type: string, default: "1"}
   backupMemoryRequest: {type: string, default: 128Mi}

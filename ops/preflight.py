@@ -8,7 +8,7 @@ import pulumi
 
 from ha_counter.nodes import parse_filter
 from ha_counter.objects import PART_OF_SELECTOR
-from ha_counter.settings import from_config
+from ha_counter.settings import SECRET_KEYS, from_config
 from local.docker_images import docker_client, require_builder
 from ops import retained
 from ops.stack_config import ENCRYPTED, PROJECT, StackConfig
@@ -22,7 +22,8 @@ def check_config(config: StackConfig) -> None:
 
     Only the Pulumi CLI can read environments and secrets. With these, the program checks the values when it runs.
     """
-    if any(value == ENCRYPTED and key != f"{PROJECT}:registryPassword" for key, value in config.values.items()):
+    encrypted = {key.removeprefix(f"{PROJECT}:") for key, value in config.values.items() if value == ENCRYPTED}
+    if encrypted - set(SECRET_KEYS):  # for these, any text passes the check
         return
     pulumi.runtime.set_all_config(dict(config.values))
     try:

@@ -13,6 +13,7 @@ from typing import Any
 
 import yaml
 
+from ha_counter.settings import SECRET_KEYS
 from tools import files, locks
 from tools.errors import CommandError
 from tools.folders import path_component, user_state_root
@@ -160,9 +161,9 @@ def _parse_setting(text: str) -> tuple[str, str]:
     key, separator, value = text.partition("=")
     if not separator:
         raise argparse.ArgumentTypeError(f"{text!r} must be KEY=VALUE")
-    if key == "registryPassword":
+    if key in SECRET_KEYS:
         raise argparse.ArgumentTypeError(
-            "registryPassword=...: all users of this machine could read it in the list of processes; put it into the "
+            f"{key}=...: all users of this machine could read it in the list of processes; put it into the "
             "stack's file, and don't commit that"
         )
     return key, value

@@ -1,13 +1,16 @@
 """Backup: the Deployment that saves etcd's snapshots, and the Service by which members ask for them."""
 
+import base64
+
 import pulumi
 from pulumi_kubernetes.apps import v1 as apps
 from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
 
 from ha_counter.endpoints import Endpoints
+from ha_counter.ownership import own_name
 from ha_counter.pods import env_from_cpu_limit, env_from_pod, http_probe, pod_template, tcp_probe
-from ha_counter.settings import parse_quantity
+from ha_counter.settings import HaCounterArgs, parse_quantity
 from ha_counter.shared import PORTS, SharedArgs, Workload, labels
 from ha_counter.workloads import (
     AWAIT_ROLLOUT,
@@ -37,6 +40,7 @@ class Backup(pulumi.ComponentResource):
         """`claim` is the name of the claim to the snapshots' volume."""
         super().__init__("ha-counter:index:Backup", "backup", None, shared.opts)
         self.url = shared.url(Workload.BACKUP, _PORTS["http"])
+        access_keys = _make_access_keys(shared, self) if shared.settings["offsite_url"] else None
         deployment = apps.Deployment(
             Workload.BACKUP,
             metadata=shared.metadata(_LABELS, Workload.BACKUP, AWAIT_ROLLOUT),
@@ -46,7 +50,7 @@ class Backup(pulumi.ComponentResource):
                 # Two backups may run at once for some seconds. Each of them writes a journal of its own.
                 strategy=SINGLE_POD_UPDATE,
                 progress_deadline_seconds=120,
-                template=shared.resolved(lambda plain: _pods(plain, endpoints, claim)),
+                template=shared.resolved(lambda plain: _pods(plain, endpoints, claim, access_keys)),
             ),
             opts=pulumi.ResourceOptions(parent=self, custom_timeouts=rollout_timeouts()),
         )
@@ -75,14 +79,59 @@ def make_claim(shared: SharedArgs) -> pulumi.Output[str]:
     return claim.metadata.name
 
 
-def _pods(shared: SharedArgs, endpoints: Endpoints, claim: pulumi.Input[str]) -> core.PodTemplateSpecArgs:
+def _make_access_keys(shared: SharedArgs, parent: pulumi.Resource) -> core.Secret:
+    """Declare the Secret with the bucket's keys."""
+
+    def encoded(key: pulumi.Input[str]) -> pulumi.Output[str]:
+        return pulumi.Output.secret(key).apply(lambda text: base64.b64encode(text.encode()).decode())
+
+    return core.Secret(
+        "offsite",
+        metadata=shared.metadata(_LABELS),
+        data={
+            "access-key-id": encoded(shared.settings["offsite_access_key_id"]),
+            "secret-access-key": encoded(shared.settings["offsite_secret_access_key"]),
+        },
+        opts=pulumi.ResourceOptions(parent=parent),
+    )
+
+
+def _bucket_variables(settings: HaCounterArgs, access_keys: core.Secret) -> dict[str, str | core.EnvVarSourceArgs]:
+    def from_secret(key: str) -> core.EnvVarSourceArgs:
+        return core.EnvVarSourceArgs(secret_key_ref=core.SecretKeySelectorArgs(name=access_keys.metadata.name, key=key))
+
+    texts = {
+        "OFFSITE_URL": settings["offsite_url"],
+        "OFFSITE_ENDPOINT": settings["offsite_endpoint"],
+        "OFFSITE_REGION": settings["offsite_region"],
+        "OFFSITE_OWNER": own_name(),
+        "OFFSITE_FORMER_OWNER": settings["offsite_former_owner"],
+    }
+    return {
+        **{name: text for name, text in texts.items() if text},
+        "OFFSITE_ACCESS_KEY_ID": from_secret("access-key-id"),
+        "OFFSITE_SECRET_ACCESS_KEY": from_secret("secret-access-key"),
+    }
+
+
+def _restart_with(access_keys: core.Secret) -> dict[str, pulumi.Output[str]]:
+    """Return an annotation that changes with the Secret, because a pod reads its variables only when it starts.
+
+    It is not a hash of the keys, against which everybody who sees the pod could test guesses.
+    """
+    return {"ha-counter/offsite-keys": access_keys.metadata.resource_version.apply(lambda version: version or "1")}
+
+
+def _pods(
+    shared: SharedArgs, endpoints: Endpoints, claim: pulumi.Input[str], access_keys: core.Secret | None
+) -> core.PodTemplateSpecArgs:
     volume_size = int(parse_quantity(shared.settings["etcd_storage"]))
     snapshots = core.PersistentVolumeClaimVolumeSourceArgs(claim_name=claim)
     return pod_template(
         shared,
         Workload.BACKUP,
         labels=_LABELS,
-        annotations=endpoints.annotation,
+        annotations={**endpoints.annotation, **(_restart_with(access_keys) if access_keys else {})},
         env={
             "MY_POD_NAME": env_from_pod("metadata.name"),
             "MY_POD_IP": env_from_pod("status.podIP"),
@@ -96,6 +145,7 @@ def _pods(shared: SharedArgs, endpoints: Endpoints, claim: pulumi.Input[str]) ->
             # For the etcd that opens an upload or makes an export.
             "GOMAXPROCS": env_from_cpu_limit(),
             "GOMEMLIMIT": str(int(parse_quantity(shared.settings["backup_memory_limit"]) * 4 / 10)),
+            **(_bucket_variables(shared.settings, access_keys) if access_keys else {}),
         },
         mounts={"snapshots": "/snapshots"},
         volumes=[core.VolumeArgs(name="snapshots", persistent_volume_claim=snapshots)],

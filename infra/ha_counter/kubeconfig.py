@@ -92,6 +92,10 @@ class ClusterReader:
         listed = self._read(_collection(api_version, kind, namespace) + query)
         return [*listed["items"]] if listed else []
 
+    def get_from_service(self, namespace: str, service: str, port: int, path: str) -> Object | None:
+        """Return a Service's JSON answer to a GET request, which the API server passes on, or None if there is none."""
+        return self._read(f"{_collection('v1', 'Service', namespace)}/{service}:{port}/proxy{path}")
+
     def _read(self, path: str) -> Object | None:
         try:
             request = self._client.param_serialize("GET", path, auth_settings=["BearerToken"])

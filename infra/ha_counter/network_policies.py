@@ -1,11 +1,16 @@
 """The network policies: which clients reach which ports of our pods. All other traffic of these pods is blocked."""
 
+import re
 from collections.abc import Sequence
+from functools import partial
+from ipaddress import ip_network
 
 import pulumi
-from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
+from pulumi_kubernetes.meta.v1 import LabelSelectorArgs, LabelSelectorRequirementArgs
 from pulumi_kubernetes.networking import v1 as networking
 
+from ha_counter.bucket import BucketServer, parse_endpoint
+from ha_counter.objects import PART_OF
 from ha_counter.shared import PORTS, SharedArgs, Workload, labels
 
 _LABELS = labels("network-policies", "network")
@@ -27,6 +32,13 @@ CLIENTS: dict[Workload, dict[str, Sequence[Workload]]] = {
     Workload.BACKUP: {"http": [Workload.ETCD, Workload.CONTROLLER], "metrics": [Workload.COUNTER]},
 }
 
+# All addresses, each with the exceptions: link-local ones, and those of clouds' metadata services, which hand out the
+# nodes' credentials. Most have 169.254.169.254. Alibaba's, and the IPv6 ones of Amazon and Google, are listed.
+_ALL_BUT_METADATA = {
+    "0.0.0.0/0": ["169.254.0.0/16", "100.100.100.200/32"],
+    "::/0": ["fe80::/10", "fd00:ec2::/32", "fd20:ce::254/128"],
+}
+
 
 class NetworkPolicies(pulumi.ComponentResource):
     """The policies, which only some network plugins enforce. The kubelet's probes need none: a node reaches its own
@@ -44,7 +56,7 @@ class NetworkPolicies(pulumi.ComponentResource):
                     pod_selector=LabelSelectorArgs(match_labels=workload.own_pods),
                     policy_types=["Ingress", "Egress"],
                     ingress=[_ingress(workload, port, deployed) for port in CLIENTS[workload]],
-                    egress=_egress(workload, deployed),
+                    egress=shared.resolved(partial(_egress, workload, deployed)),
                 ),
                 opts=pulumi.ResourceOptions(parent=self),
             )
@@ -58,7 +70,9 @@ def _ingress(workload: Workload, port: str, deployed: Sequence[Workload]) -> net
     return networking.NetworkPolicyIngressRuleArgs(ports=_ports(port), from_=None if is_public else clients)
 
 
-def _egress(workload: Workload, deployed: Sequence[Workload]) -> list[networking.NetworkPolicyEgressRuleArgs]:
+def _egress(
+    workload: Workload, deployed: Sequence[Workload], shared: SharedArgs
+) -> list[networking.NetworkPolicyEgressRuleArgs]:
     # These rules have the ports' numbers. Cilium drops a rule with a port's name if that name stands for another number
     # in any other pod of the cluster.
     servers = [
@@ -70,7 +84,7 @@ def _egress(workload: Workload, deployed: Sequence[Workload]) -> list[networking
     # Clusters have DNS in different places: in pods of `kube-system`, which may listen on any port, on the nodes, or in
     # OpenShift's own pods, which listen on 5353.
     dns_pods = networking.NetworkPolicyPeerArgs(
-        namespace_selector=LabelSelectorArgs(match_labels={"kubernetes.io/metadata.name": "kube-system"}),
+        namespace_selector=_namespace("kube-system"),
         pod_selector=LabelSelectorArgs(match_labels={"k8s-app": "kube-dns"}),
     )
     dns_ports = [
@@ -86,7 +100,47 @@ def _egress(workload: Workload, deployed: Sequence[Workload]) -> list[networking
     if workload is Workload.CONTROLLER:
         # The ports on which clusters serve Kubernetes' API. Its address may change, so any is allowed.
         rules.append(networking.NetworkPolicyEgressRuleArgs(ports=_ports(443, 6443, 8443, 16443)))
+    if workload is Workload.BACKUP and shared.settings["offsite_url"]:
+        rules += _bucket_egress(parse_endpoint(shared.settings["offsite_endpoint"]))
     return rules
+
+
+def _bucket_egress(server: BucketServer) -> list[networking.NetworkPolicyEgressRuleArgs]:
+    """Return the rules by which backup reaches the bucket. A policy can't name a host, only addresses and pods."""
+    if not isinstance(server.host, str):
+        return [_to_networks({str(ip_network(server.host)): []}, server.port)]
+    if service := re.fullmatch(r"[^.]+(?:\.([^.]+)\.svc(?:\..*)?)?", server.host):
+        return [_to_service_in(service[1])]
+    rules = [_to_networks(_ALL_BUT_METADATA, server.port)]
+    if server.host.count(".") == 1:  # it may also be SERVICE.NAMESPACE
+        rules.append(_to_service_in(server.host.partition(".")[2]))
+    return rules
+
+
+def _to_networks(exceptions: dict[str, list[str]], port: int) -> networking.NetworkPolicyEgressRuleArgs:
+    """Return a rule for one port of some networks. `exceptions` has each network with the parts that stay blocked."""
+    blocks = [networking.IPBlockArgs(cidr=network, except_=parts or None) for network, parts in exceptions.items()]
+    peers = [networking.NetworkPolicyPeerArgs(ip_block=block) for block in blocks]
+    return networking.NetworkPolicyEgressRuleArgs(ports=_ports(port), to=peers)
+
+
+def _to_service_in(namespace: str | None) -> networking.NetworkPolicyEgressRuleArgs:
+    """Return a rule for the pods of others in a namespace, or in ours for None.
+
+    It has no port, because policies see the pod's port, which may not be the Service's.
+    """
+    not_ours = [
+        LabelSelectorRequirementArgs(key=key, operator="NotIn", values=[value]) for key, value in PART_OF.items()
+    ]
+    pods = networking.NetworkPolicyPeerArgs(
+        namespace_selector=_namespace(namespace) if namespace else None,
+        pod_selector=LabelSelectorArgs(match_expressions=not_ours),
+    )
+    return networking.NetworkPolicyEgressRuleArgs(to=[pods])
+
+
+def _namespace(name: str) -> LabelSelectorArgs:
+    return LabelSelectorArgs(match_labels={"kubernetes.io/metadata.name": name})
 
 
 def _ports(*ports: int | str) -> list[networking.NetworkPolicyPortArgs]:

@@ -55,7 +55,7 @@ def pod_template(
     workload: Workload,
     *,
     labels: Mapping[str, str],
-    annotations: Mapping[str, str] = {},  # the pods roll when these change
+    annotations: Mapping[str, pulumi.Input[str]] = {},  # the pods roll when these change
     args: Sequence[str] = (),
     env: Mapping[str, str | core.EnvVarSourceArgs],
     readiness: core.ProbeArgs,

@@ -14,6 +14,7 @@ import pulumi
 import yaml
 from pulumi.runtime.config import CONFIG, get_config_env
 
+from ha_counter import bucket
 from ha_counter.clients import ClientArgs, client_problems, parse_clients
 from ha_counter.nodes import ARCHITECTURE, parse_labels, parse_tolerations
 from ha_counter.source import SOURCE
@@ -25,6 +26,9 @@ MAX_MEMBERS = 7
 # The smallest size of a volume. The Raft log grows to 400 MB, whatever etcd stores: with 448Mi, a member's volume was
 # full after 110,000 writes.
 MIN_STORAGE = "512Mi"
+
+# The settings that no message quotes, and that belong on no command line.
+SECRET_KEYS = ("registryPassword", *bucket.ACCESS_KEYS)
 
 
 class HaCounterArgs(TypedDict, total=False):
@@ -80,6 +84,12 @@ class HaCounterArgs(TypedDict, total=False):
     snapshot_export: str
     snapshot_claim: str
     snapshot_interval: int
+    offsite_url: str
+    offsite_endpoint: str
+    offsite_region: str
+    offsite_access_key_id: str
+    offsite_secret_access_key: str
+    offsite_former_owner: str
     backup_cpu_request: str
     backup_cpu_limit: str
     backup_memory_request: str
@@ -126,15 +136,17 @@ def needed_images(snapshot_volume: str) -> list[str]:
 def _parse(given: Mapping[str, object], required: Sequence[str]) -> HaCounterArgs:
     schema = yaml.safe_load((SOURCE / "Pulumi.yaml").read_text(encoding="utf-8"))["config"]
     texts = {key: entry["default"] for key, entry in schema.items()}
-    texts |= {key: as_text(value) for key, value in given.items() if not _has_output(value)}
+    texts |= {key: _setting_text(key, value) for key, value in given.items() if not _has_output(value)}
     outputs = {key: value for key, value in given.items() if _has_output(value)}
     invalid = {key: _problems(key, texts.get(key, "")) for key in texts | outputs}
     valid = {key: text for key, text in texts.items() if not invalid[key] and key not in outputs}
+    required = [*required, *_required_keys(valid), *_required_bucket_keys(texts, outputs)]
     if problems := [
         *(f"{key} is an Output: {_MUST_BE_PLAIN}" for key in outputs if key in _STRUCTURAL),
         *(problem for problems_of_key in invalid.values() for problem in problems_of_key),
-        *_missing(valid, [*required, *_required_keys(valid)]),
+        *_missing(valid, required),
         *_ignored(valid),
+        *_bucket_without_backup(valid, required),
         *_too_large(valid),
         *_unschedulable(valid),
     ]:
@@ -143,20 +155,24 @@ def _parse(given: Mapping[str, object], required: Sequence[str]) -> HaCounterArg
     for name, type_ in get_type_hints(HaCounterArgs).items():
         key, parse = config_key(name), _PARSERS.get(type_, str)
         if key in outputs:
-            settings[name] = pulumi.Output.from_input(outputs[key]).apply(partial(_parse_output, key, parse))
+            settings[name] = pulumi.Output.from_input(outputs[key]).apply(partial(_parse_output, key, parse, required))
         else:
             settings[name] = parse(texts[key])
     return cast(HaCounterArgs, settings)
 
 
-def _parse_output(key: str, parse: Callable[[str], object], value: object) -> object:
+def _parse_output(key: str, parse: Callable[[str], object], required: Sequence[str], value: object) -> object:
     """Return the setting that an Output's value stands for. Raises pulumi.RunError, which quotes no secret."""
-    text = as_text(value)
-    if problems := _problems(key, text):
+    text = _setting_text(key, value)
+    if problems := [*_problems(key, text), *_missing({key: text}, required)]:
         if key != "clients":  # their problems never quote a token
             problems = [f"{key} is an Output with an invalid value: it must be {_rule(key).allowed}"]
         raise _settings_error(problems)
     return parse(text)
+
+
+def _setting_text(key: str, value: object) -> str:
+    return bucket.clean(key, as_text(value)) if key.startswith("offsite") else as_text(value)
 
 
 def as_text(value: object) -> str:
@@ -194,7 +210,13 @@ def _problems(key: str, text: str) -> list[str]:
     if key == "clients":
         return [*client_problems(text)]
     rule = _rule(key)
-    return [] if rule.accepts(text) else [f"{key} is {text!r}: it must be {rule.allowed}"]
+    # People also write keys into a bucket's URL, before an @ or after a ?.
+    may_be_secret = key in SECRET_KEYS or (key.startswith("offsite") and re.search("[@?]", text))
+    return (
+        []
+        if rule.accepts(text)
+        else [f"{key} is {'invalid' if may_be_secret else repr(text)}: it must be {rule.allowed}"]
+    )
 
 
 def _missing(texts: Mapping[str, str], required: Iterable[str]) -> Iterator[str]:
@@ -214,6 +236,20 @@ def _required_keys(texts: Mapping[str, str]) -> Iterator[str]:
         yield "snapshotExport"
     if texts.get("registryUser") or texts.get("registryPassword"):
         yield from ("registry", "registryUser", "registryPassword")
+
+
+def _required_bucket_keys(texts: Mapping[str, str], outputs: Iterable[str]) -> Sequence[str]:
+    """Return the keys that a bucket needs, if any of its settings is given.
+
+    Without access keys, backup's S3 client would ask the node's metadata service for the node's own.
+    """
+    given = [*outputs, *(key for key, text in texts.items() if text and key in _KEYS)]
+    return ("offsiteUrl", *bucket.ACCESS_KEYS) if any(key.startswith("offsite") for key in given) else ()
+
+
+def _bucket_without_backup(texts: Mapping[str, str], required: Sequence[str]) -> Iterator[str]:
+    if "offsiteUrl" in required and texts.get("snapshotVolume") == "none":
+        yield "snapshotVolume is 'none': it must be server or export or claim, since the bucket gets copies from it"
 
 
 def _ignored(texts: Mapping[str, str]) -> Iterator[str]:
@@ -356,6 +392,8 @@ _HOST = rf"{_LABEL}(\.{_LABEL})*"
 # A first part without a dot or a port might be a user of Docker Hub: pulumi-docker refuses it, unless it is localhost.
 _REGISTRY = rf"(localhost|{_LABEL}(\.{_LABEL})+|{_LABEL}(?=:))(:[0-9]+)?(/[a-z0-9._-]+)*"
 
+_NO_IDENTITIES = "Workload identities are not supported"
+
 # The rules for all settings whose keys end like this.
 _RULES_BY_ENDING = {
     # The controller needs most to start: 1.1 s of processor time within 60 s, and more than 64Mi.
@@ -417,6 +455,20 @@ _RULES = {
     ),
     "snapshotClaim": _text('the name of a PersistentVolumeClaim in the namespace, or ""', f"|{_HOST}"),
     "snapshotInterval": _number(1, 86400),
+    "offsiteUrl": _text(
+        "s3://BUCKET or s3://BUCKET/PREFIX, like s3://numbers/prod, if any `offsite` setting is set. The server's "
+        "address belongs in offsiteEndpoint",
+        r"|s3://[A-Za-z0-9][\w.-]*(/(?!\.\.?(/|$))[\w.=-]+)*",
+    ),
+    "offsiteEndpoint": _parsed_by(
+        bucket.parse_endpoint,
+        "the URL at which pods reach the bucket's server, without a path or keys, like https://s3.example.com or "
+        'http://10.0.0.7:3900, or "" for Amazon S3',
+    ),
+    "offsiteRegion": _text('a region like "eu-central-1", or "" for us-east-1', r"[\w-]*"),
+    "offsiteAccessKeyId": _text(f"the ID of an access key for the bucket. {_NO_IDENTITIES}", r"[!-~]*"),
+    "offsiteSecretAccessKey": _text(f"the secret of that access key, in one line. {_NO_IDENTITIES}", ".*"),
+    "offsiteFormerOwner": _text('PROJECT/STACK, like "ha-counter/prod", or ""', r"|[\w.-]+/[\w.-]+"),
 }
 
 

@@ -10,6 +10,7 @@ from ha_counter.certificates import Certificates
 from ha_counter.checks.inspection import inspect_cluster, warn_about_placement
 from ha_counter.cluster import make_namespace, make_provider, verified_context
 from ha_counter.controller import Controller
+from ha_counter.controller_messages import warn_until_deployed
 from ha_counter.counter import Counter
 from ha_counter.endpoints import Endpoints
 from ha_counter.etcd import EtcdCluster
@@ -68,6 +69,7 @@ def deploy(settings: HaCounterArgs, parent: pulumi.Resource | None = None) -> di
             backup = Backup(shared, endpoints, settings["snapshot_claim"] or make_claim(shared))
     controller = Controller(shared, endpoints, backup)
     etcd = EtcdCluster(shared, controller, backup)
+    namespace_name.apply(lambda name: warn_until_deployed(etcd.stateful_set, settings, name))
     # The members' placement is known once they run.
     etcd.stateful_set.urn.apply(lambda _: resolved(settings, warn_about_placement))
     counter = Counter(shared, endpoints, etcd)

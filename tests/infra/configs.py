@@ -31,6 +31,11 @@ _CHANGES: Mapping[str, Mapping[str, str]] = {
     "snapshots-claim": {"snapshotVolume": "claim"},
     "snapshots-claim-mine": {"snapshotVolume": "claim", "snapshotClaim": "mine"},
     "snapshots-none": {"snapshotVolume": "none"},
+    "offsite": {
+        "offsiteUrl": "s3://numbers/prod",
+        "offsiteAccessKeyId": "somebody",
+        "offsiteSecretAccessKey": "hunter2",
+    },
     "clients": {"clients": json.dumps({"shop": {"tokens": [_DIGEST], "count": ["orders", "tickets-*"]}})},
     "cluster-ip": {"serviceType": "ClusterIP"},
     "load-balancer": {

@@ -44,7 +44,12 @@ def test_objects_are_written_after_their_dependencies(listing_of_dev):
 
 
 @pytest.mark.parametrize(
-    ("stack", "overrides"), [("dev", {"registryUser": "somebody", "registryPassword": "hunter2"}), ("kind", {})]
+    ("stack", "overrides"),
+    [
+        ("dev", {"registryUser": "somebody", "registryPassword": "hunter2"}),
+        ("kind", {}),
+        ("dev", {"offsiteUrl": "s3://numbers", "offsiteAccessKeyId": "somebody", "offsiteSecretAccessKey": "hunter2"}),
+    ],
 )
 def test_exactly_the_used_variables_are_explained(stack, overrides):
     """This includes variables in values that the program shortens, like images' IDs."""
@@ -152,11 +157,12 @@ def test_config_option_overrides_stack_value(monkeypatch, capsys):
     with pytest.raises(SystemExit):
         run("etcdMembers")
     assert "'etcdMembers' must be KEY=VALUE" in capsys.readouterr().err
-    with pytest.raises(SystemExit):
-        run("registryPassword=secret")
-    error = capsys.readouterr().err
-    assert "don't commit that" in error
-    assert "secret" not in error
+    for key in ("registryPassword", "offsiteSecretAccessKey"):
+        with pytest.raises(SystemExit):
+            run(f"{key}=sesame")
+        error = capsys.readouterr().err
+        assert "don't commit that" in error
+        assert "sesame" not in error
 
 
 @pytest.mark.parametrize("name", ["render", "snapshots", "deploy"])

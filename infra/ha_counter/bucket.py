@@ -1,0 +1,41 @@
+"""The settings of the bucket that has the copy outside the cluster. Their keys begin with `offsite`."""
+
+import re
+from dataclasses import dataclass
+from ipaddress import IPv4Address, IPv6Address, ip_address
+from urllib.parse import urlsplit
+
+# The settings with the bucket's credentials. No message quotes them.
+ACCESS_KEYS = ("offsiteAccessKeyId", "offsiteSecretAccessKey")
+
+_DEFAULT_PORTS = {"http": 80, "https": 443}
+
+
+@dataclass(frozen=True)
+class BucketServer:
+    """The server that has the bucket. `host` is its name or its IP address."""
+
+    host: str | IPv4Address | IPv6Address
+    port: int
+
+
+def clean(key: str, text: str) -> str:
+    """Return a setting's text without the spaces, the quotes and the final slash that were copied along with it."""
+    text = re.sub(r"""^(["'])(.*)\1$""", r"\2", text.strip()).strip()
+    if key in ("offsiteUrl", "offsiteEndpoint") and (url := re.fullmatch(r"(\w+)://(.+?)/*", text)):
+        return f"{url[1].lower()}://{url[2]}"
+    return text
+
+
+def parse_endpoint(text: str) -> BucketServer:
+    """Return the server that `offsiteEndpoint` names, or Amazon's for "". Raises ValueError if pods can't use it."""
+    if not re.fullmatch(r"|https?://([\w.-]+|\[[0-9a-fA-F:.]+\])(:[1-9][0-9]*)?", text, re.ASCII):
+        raise ValueError("the endpoint is not the URL of a server")
+    url = urlsplit(text or "https://s3.amazonaws.com")
+    name, port = str(url.hostname), url.port or _DEFAULT_PORTS[url.scheme]
+    if re.search("[a-z]", name) and ":" not in name and name != "localhost":
+        return BucketServer(name, port)
+    address = ip_address(name)
+    if address.is_loopback or address.is_link_local or address.is_unspecified:
+        raise ValueError("the endpoint is the pod itself, or its node")
+    return BucketServer(address, port)

@@ -1,0 +1,40 @@
+"""The controller's urgent messages as warnings of `pulumi up`, which otherwise only says that members are not ready."""
+
+import asyncio
+from contextlib import suppress
+
+import pulumi
+
+from ha_counter.objects import ClusterError
+from ha_counter.outputs import cluster_address
+from ha_counter.settings import HaCounterArgs
+from ha_counter.shared import PORTS, Workload
+
+# Seconds between two questions to the controller. Members that wait for nothing are ready sooner.
+_INTERVAL = 20.0
+
+
+async def warn_until_deployed(members: pulumi.Resource, settings: HaCounterArgs, namespace: str) -> None:
+    """Warn with each new urgent message of the controller, until Pulumi is done with the members' StatefulSet."""
+    address = await cluster_address(settings)
+    if address is None or pulumi.runtime.is_dry_run():
+        return
+    deployed, last_message = asyncio.ensure_future(members.urn.future()), ""
+    while not (await asyncio.wait([deployed], timeout=_INTERVAL))[0]:
+        message = await asyncio.to_thread(_urgent_message, *address, namespace)
+        if message and message != last_message:
+            pulumi.log.warn(f"The members are not ready yet. The controller says: {message}")
+            last_message = message
+    await deployed  # otherwise asyncio would log a failure as never retrieved
+
+
+def _urgent_message(kubeconfig: str, context: str, namespace: str) -> str:
+    """Return the controller's message, or "" if it is not urgent, or if the controller can't be asked."""
+    from ha_counter.kubeconfig import ClusterReader  # only here: it takes a second
+
+    with suppress(ClusterError):
+        port = PORTS[Workload.CONTROLLER]["metrics"]
+        status = ClusterReader(kubeconfig, context).get_from_service(namespace, Workload.CONTROLLER, port, "/status")
+        if status and status["urgent"]:
+            return str(status["says"])
+    return ""

@@ -1,0 +1,129 @@
+"""The bucket's settings, and what they give to backup."""
+
+import json
+from base64 import b64decode
+
+import pytest
+from pulumi.runtime.rpc import unwrap_rpc_secret
+
+from ha_counter.bucket import parse_endpoint
+from ha_counter.network_policies import _bucket_egress
+from ha_counter.settings import add_defaults
+from tests.infra.configs import config_run
+from tests.infra.program_run import SECRET, readable_inputs
+from tests.infra.test_ha_counter import run_with
+from tests.infra.test_settings import REQUIRED, problems_of
+from tools.errors import CommandError
+
+BUCKET = {"offsite_url": "s3://numbers/prod", "offsite_access_key_id": "me", "offsite_secret_access_key": "sesame"}
+
+
+@pytest.mark.parametrize(
+    ("name", "typed", "meant"),
+    [
+        ("offsite_url", ' "S3://numbers/Prod/" ', "s3://numbers/Prod"),
+        ("offsite_url", "s3://numbers/", "s3://numbers"),
+        ("offsite_endpoint", "'https://s3.example.com/'", "https://s3.example.com"),
+        ("offsite_endpoint", "http://[fd00::7]:3900", "http://[fd00::7]:3900"),
+        ("offsite_secret_access_key", "ab+c/\n", "ab+c/"),
+    ],
+)
+def test_values_are_accepted_as_people_type_them(name, typed, meant):
+    assert add_defaults({**REQUIRED, **BUCKET, name: typed})[name] == meant
+
+
+@pytest.mark.parametrize(
+    ("changes", "beginnings"),
+    [
+        *(
+            ({"offsite_url": url}, [f"offsiteUrl is {url!r}: it must be s3://BUCKET or"])
+            for url in ("numbers", "s3://", "https://s3.example.com/numbers", "s3://host:9000/a", "s3://a/../b")
+        ),
+        *(
+            ({"offsite_endpoint": url}, [f"offsiteEndpoint is {url!r}: it must be the URL at which pods reach"])
+            for url in ("a.b", "https://a.b/numbers", "http://a:99999", "http://localhost:9000", "http://127.0.0.1")
+        ),
+        ({"offsite_url": "s3://me:sesame@numbers"}, ["offsiteUrl is invalid: "]),
+        ({"offsite_endpoint": "https://me:sesame@a.b"}, ["offsiteEndpoint is invalid: "]),
+        ({"offsite_secret_access_key": "open\nsesame"}, ["offsiteSecretAccessKey is invalid: "]),
+        ({"offsite_former_owner": "prod"}, ["offsiteFormerOwner is 'prod': it must be PROJECT/STACK"]),
+        ({"offsite_url": ""}, ["offsiteUrl is not set"]),
+        (
+            {"offsite_access_key_id": "", "offsite_secret_access_key": " "},
+            [
+                "offsiteAccessKeyId is not set: it must be the ID of an access key for the bucket. Workload identities",
+                "offsiteSecretAccessKey is not set",
+            ],
+        ),
+        ({"snapshot_volume": "none"}, ["snapshotVolume is 'none': it must be server or export or claim"]),
+    ],
+)
+def test_mistakes_are_explained_without_quoting_keys(changes, beginnings):
+    problems = problems_of(**BUCKET | changes)
+
+    assert [problem[: len(beginning)] for problem, beginning in zip(problems, beginnings, strict=True)] == beginnings
+    assert "sesame" not in str(problems)
+
+
+def test_keys_are_only_in_secret():
+    run = config_run("offsite")
+
+    data = unwrap_rpc_secret(run.find(SECRET, "offsite").inputs["data"])
+    encoded = [unwrap_rpc_secret(data[key]) for key in ("access-key-id", "secret-access-key")]
+    assert [b64decode(text) for text in encoded] == [b"somebody", b"hunter2"]
+    in_the_open = str([readable_inputs(resource) for resource in run.resources]) + str(run.outputs)
+    assert [text for text in ("somebody", "hunter2", *encoded) if text in in_the_open] == []
+
+
+def test_bucket_from_same_program_makes_same_resources(tmp_path):
+    plain = {**BUCKET, "offsite_endpoint": "http://10.0.0.7:3900/", "offsite_region": "garage"}
+    outputs = f"{{key: pulumi.Output.from_input(value) for key, value in {plain}.items()}}"
+
+    made = [
+        {each.urn: each.inputs for each in run_with(f'HaCounter("mine", ARGS | {args})', tmp_path).resources}
+        for args in (plain, outputs)
+    ]
+
+    assert made[0] == made[1]
+    assert "10.0.0.7/32" in json.dumps(made[1])
+
+
+@pytest.mark.parametrize(
+    ("args", "message"),
+    [
+        ('{"offsite_url": pulumi.Output.from_input("s3://numbers")}', "offsiteAccessKeyId is not set"),
+        (f'{BUCKET} | {{"offsite_access_key_id": pulumi.Output.secret("")}}', "offsiteAccessKeyId is an Output with"),
+    ],
+)
+def test_keys_are_required_with_outputs_too(tmp_path, args, message):
+    with pytest.raises(CommandError, match=message):
+        run_with(f'HaCounter("mine", ARGS | {args})', tmp_path)
+
+
+def destinations(endpoint):
+    """Return the networks with their ports, and the namespaces, that backup may reach for an endpoint."""
+
+    def describe(peer, ports):
+        if peer.ip_block:
+            return f"{peer.ip_block.cidr} port {ports[0].port}"
+        assert ports is None
+        return next(iter(peer.namespace_selector.match_labels.values())) if peer.namespace_selector else "own namespace"
+
+    return [describe(peer, rule.ports) for rule in _bucket_egress(parse_endpoint(endpoint)) for peer in rule.to]
+
+
+@pytest.mark.parametrize(
+    ("endpoint", "expected"),
+    [
+        ("", ["0.0.0.0/0 port 443", "::/0 port 443"]),
+        ("http://s3.example.com", ["0.0.0.0/0 port 80", "::/0 port 80"]),
+        ("http://10.0.0.7:3900", ["10.0.0.7/32 port 3900"]),
+        ("https://[fd00::7]", ["fd00::7/128 port 443"]),
+        ("http://garage:3900", ["own namespace"]),
+        ("http://garage.storage.svc", ["storage"]),
+        ("http://garage.storage.svc.cluster.local:3900", ["storage"]),
+        ("http://garage.storage:3900", ["0.0.0.0/0 port 3900", "::/0 port 3900", "storage"]),
+    ],
+)
+def test_backup_reaches_only_the_bucket_server(endpoint, expected):
+    assert destinations(endpoint) == expected
