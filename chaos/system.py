@@ -148,7 +148,7 @@ class System:
 
         def is_journal_current() -> bool:
             backup = self.get_json("/status")["backup"]
-            return None not in backup.values() and bool(backup["log_lag"] < 2)
+            return None not in (backup["snapshot_age"], backup["log_lag"]) and bool(backup["log_lag"] < 2)
 
         def has_one_receipt_each() -> bool:
             receipts = self.etcdctl("get", "w/", "--prefix", "--keys-only").split()

@@ -10,6 +10,9 @@ from etcd.keys import repair_hint
 # Seconds that backup's journal may be behind before the page says so. One or two are normal.
 _MAX_LAG = 10.0
 
+# Seconds that the copy in the bucket may be old. Three are normal. The alert OffsiteCopyTooOld has the same number.
+_MAX_OFFSITE_AGE = 60.0
+
 # From this share on, the room for keys and counters is a problem. The alert RoomFillsUp has the same number.
 _MAX_ROOM_SHARE = 0.8
 
@@ -86,3 +89,20 @@ def of_backup(status: Mapping[str, Any]) -> Iterator[str]:
     elif (status.get("log_lag") or 0) > _MAX_LAG:
         yield f"Backup's journal is more than {_MAX_LAG:.0f} seconds behind."
         yield "If this lasts, see `kubectl logs deployment/etcd-backup`."
+
+
+def of_bucket(offsite: Mapping[str, Any] | None) -> Iterator[str]:
+    """Say if backup can't use its bucket, or if the copy there is old. `offsite` is None without a bucket."""
+    if offsite is None:
+        return
+    age, problem = offsite["age"], offsite["problem"]
+    if problem or (age or 0) > _MAX_OFFSITE_AGE:
+        state = "has not been updated since backup started" if age is None else f"is {_duration(age)} old"
+        reason = str(problem).rstrip(".") if problem else "uploads are slow. See `kubectl logs deployment/etcd-backup`"
+        yield f"The copy in the bucket {state}: {reason}."
+
+
+def _duration(seconds: float) -> str:
+    if seconds < 120:
+        return f"{seconds:.0f} s"
+    return f"{seconds / 60:.0f} minutes" if seconds < 2 * 3600 else f"{seconds / 3600:.0f} hours"

@@ -84,6 +84,7 @@ class StatusReader:
                 *problems.of_room(self._replica.room.used_share),
                 *problems.of_controller(controller),
                 *(problems.of_backup(backup) if backup_url else ()),
+                *problems.of_bucket(backup.get("offsite")),
             ],
             "rates": self._history.rates(time.monotonic()),
             "room_used": round(self._replica.room.used_share, 3),
@@ -94,7 +95,7 @@ class StatusReader:
             "replicas": _replicas_by_pod(self._history.shares()),
             "members": [asdict(member) for member in members],
             "controller": controller.get("says"),
-            "backup": {name: backup.get(name) for name in ("snapshot_age", "log_lag")} if backup_url else None,
+            "backup": _backup_fields(backup) if backup_url else None,
         }
         return json.dumps(status, separators=(",", ":")).encode()
 
@@ -110,6 +111,16 @@ def _replicas_by_pod(shares: Mapping[str, float | None]) -> list[dict[str, objec
         _, pod, node, *_ = [*owner.split("/"), None, None]  # a replica of the previous release does not name them
         replicas.append({"pod": pod, "node": node, "share": share})
     return sorted(replicas, key=lambda replica: str(replica["pod"]))
+
+
+def _backup_fields(status: Mapping[str, Any]) -> dict[str, object]:
+    """Return the part of backup's status that is passed on. Clients have no use for the bucket's URL."""
+    offsite = status.get("offsite")
+    return {
+        "snapshot_age": status.get("snapshot_age"),
+        "log_lag": status.get("log_lag"),
+        "offsite": offsite and {"age": offsite["age"], "problem": offsite["problem"]},
+    }
 
 
 def _fetch_status(url: str) -> dict[str, Any]:

@@ -1,7 +1,7 @@
 import pytest
 
 from counter.status.members import MemberStatus
-from counter.status.problems import of_backup, of_certificates, of_controller, of_counters, of_members
+from counter.status.problems import of_backup, of_bucket, of_certificates, of_controller, of_counters, of_members
 
 VOTER = MemberStatus("etcd-0", ready=True, votes=True, leads=True, revision=7, bytes=9)
 LEARNER = MemberStatus("etcd-1", ready=True, votes=False, leads=False, revision=7, bytes=9)
@@ -72,6 +72,21 @@ def test_controller_is_quoted_only_if_urgent():
 )
 def test_backup_problems_are_explained(status, sentences):
     assert list(of_backup(status)) == sentences
+
+
+@pytest.mark.parametrize(
+    ("age", "problem", "endings"),
+    [
+        (60.0, None, []),
+        (None, None, []),
+        (61.0, None, ["is 61 s old: uploads are slow. See `kubectl logs deployment/etcd-backup`."]),
+        (300.0, "the keys are refused.", ["is 5 minutes old: the keys are refused."]),
+        (86400.0, "it is full", ["is 24 hours old: it is full."]),
+        (None, "it does not exist", ["has not been updated since backup started: it does not exist."]),
+    ],
+)
+def test_bucket_problem_has_age_and_reason(age, problem, endings):
+    assert list(of_bucket({"age": age, "problem": problem})) == [f"The copy in the bucket {each}" for each in endings]
 
 
 DAY = 24 * 60 * 60

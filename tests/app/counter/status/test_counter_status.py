@@ -18,7 +18,8 @@ from tests.waiting import wait_until
 
 class FakeStatus:
     def on_get(self, _request, response):
-        response.media = {"says": "add etcd-1", "urgent": False, "log_lag": 0.5}
+        offsite = {"url": "s3://numbers", "age": 9.0, "problem": "it is full", "last_epoch": 1, "may_have_count": True}
+        response.media = {"says": "add etcd-1", "urgent": False, "log_lag": 0.5, "offsite": offsite}
 
 
 @pytest.fixture
@@ -48,6 +49,7 @@ def test_status_has_replicas_members_controller_and_backup(replica, store, reade
             repair_hint("sold"),
             "The room for keys and counters is 90 % full, and at 100 % new ones get 429.",
             "docs/alerts.md#roomfillsup says how to find the client, and how to get room back.",
+            "The copy in the bucket is 9 s old: it is full.",
         ],
         "rates": [],
         "room_used": 0.9,
@@ -58,7 +60,7 @@ def test_status_has_replicas_members_controller_and_backup(replica, store, reade
         "replicas": [{"pod": "pod-1", "node": "node-1", "share": None}],
         "members": [{"name": "etcd-0", "ready": None, "votes": None, "leads": None, "revision": None, "bytes": None}],
         "controller": "add etcd-1",
-        "backup": {"snapshot_age": None, "log_lag": 0.5},
+        "backup": {"snapshot_age": None, "log_lag": 0.5, "offsite": {"age": 9.0, "problem": "it is full"}},
     }
 
 
@@ -67,7 +69,7 @@ def test_unanswered_parts_are_null_after_timeout(store, reader_of, unused_ports,
     store.is_down = True
     answer = json.loads(reader_of(f"http://127.0.0.1:{unused_ports[1]}").read().result(timeout=60))
     assert (answer["count"], answer["remembers_count"], answer["controller"]) == (None, False, None)
-    assert answer["backup"] == {"snapshot_age": None, "log_lag": None}
+    assert answer["backup"] == {"snapshot_age": None, "log_lag": None, "offsite": None}
     assert "This replica counts nothing" in answer["troubles"][0]
 
 
