@@ -279,3 +279,15 @@ groups:
         annotations:
           summary: The volume for snapshots in {{ $labels.namespace }} is nearly full.
           runbook: docs/alerts.md#backupvolumenearlyfull
+      # Backup has exactly one series of the problem. Its reason is "none" if uploads are only slow.
+      - alert: OffsiteCopyTooOld
+        expr: |-
+          max by (namespace, reason) (
+            (backup_offsite_age_seconds > 60) * on (namespace, pod) group_left (reason) backup_offsite_problem
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The copy of {{ $labels.namespace }} in the bucket is {{ $value | humanizeDuration }} old or more. Known
+            problem: {{ $labels.reason }}.
+          runbook: docs/alerts.md#offsitecopytooold

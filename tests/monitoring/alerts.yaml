@@ -366,6 +366,29 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="BackupLogLags"}', value: 1}
+  - name: OffsiteCopyTooOld
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'backup_offsite_age_seconds{namespace="n", pod="b"}', values: 3x9 30+60x9 3x10}
+      - {series: 'backup_offsite_problem{namespace="n", pod="b", reason="none"}', values: 1x9 stale _x9 1x10}
+      - series: backup_offsite_problem{namespace="n", pod="b", reason="the keys are refused"}
+        values: _x10 1x9 stale
+    promql_expr_test:
+      - {eval_time: 10m, expr: *firing, exp_samples: []}
+      - eval_time: 11m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="OffsiteCopyTooOld"}', value: 1}
+      - {eval_time: 20m, expr: *firing, exp_samples: []}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: OffsiteCopyTooOld
+        exp_alerts:
+          - exp_labels: {namespace: n, reason: the keys are refused, severity: warning}
+            exp_annotations:
+              summary: "The copy of n in the bucket is 5m 30s old or more. Known problem: the keys are refused."
+              runbook: docs/alerts.md#offsitecopytooold
   - name: BackupChainBroken
     interval: 1m
     input_series:

@@ -47,7 +47,9 @@ def test_alerts_fire_exactly_when_expected():
 def test_programs_have_metrics_of_rules_and_dashboard():
     code = "".join(file.read_text() for file in (ROOT / "app").rglob("*.py"))
     # These programs compose the names of their metrics.
-    registries = [program.metrics.Metrics().registry for program in (backup, controller)] + [CollectorRegistry()]
+    backup_metrics = backup.metrics.Metrics()
+    backup_metrics.add_offsite(age=lambda: 0, reason=lambda: "none")
+    registries = [backup_metrics.registry, controller.metrics.Metrics().registry, CollectorRegistry()]
     EtcdClient([Endpoint("etcd0", 2379)], "counter", registries[-1])
     known = code + "".join(generate_latest(registry).decode() for registry in registries)
     names = re.findall(r"\b(?:counter|controller|backup|ha_counter)_\w+", RULES.read_text() + DASHBOARD.read_text())
