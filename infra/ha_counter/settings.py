@@ -467,7 +467,7 @@ _RULES = {
     ),
     "offsiteRegion": _text('a region like "eu-central-1", or "" for us-east-1', r"[\w-]*"),
     "offsiteAccessKeyId": _text(f"the ID of an access key for the bucket. {_NO_IDENTITIES}", r"[!-~]*"),
-    "offsiteSecretAccessKey": _text(f"the secret of that access key, in one line. {_NO_IDENTITIES}", ".*"),
+    "offsiteSecretAccessKey": _text(f"the secret of that access key, without spaces. {_NO_IDENTITIES}", r"[!-~]*"),
     "offsiteFormerOwner": _text('PROJECT/STACK, like "ha-counter/prod", or ""', r"|[\w.-]+/[\w.-]+"),
 }
 
