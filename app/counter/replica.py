@@ -121,26 +121,32 @@ class Replica:
         return self._epoch_joiner.epoch_state
 
     def increment(
-        self, name: str = "", by: int = 1, key: str | None = None, limit: int | None = None, client: str = ""
+        self,
+        name: str = "",
+        by: int = 1,
+        key: str | None = None,
+        limit: int | None = None,
+        above: int = 0,
+        client: str = "",
     ) -> PendingIncrement:
-        """Begin to add `by` to a counter, unless its total would then exceed `limit`.
+        """Begin to add `by` to a counter's total, or to `above` if that is larger, unless the sum exceeds `limit`.
 
         The outcome is available within the client's timeout. An increment with a key is counted only once, and each
         repeat gets the same value. So a repeat with the same key is safe after any outcome. `client` is the name of
         the client, or "" without tokens.
         """
         result_key = None if key is None else keys.result_key(name, key)
-        increment = PendingIncrement(name, by, result_key, limit)
+        increment = PendingIncrement(name, by, result_key, limit, above)
         state = self.epoch_state
         result = state.result(result_key) if result_key is not None and self.has_receipt else None
         total = state.total_of(name).value
-        may_need_room = result is None and (result_key is not None or not total)
+        increment.may_need_room = result is None and (result_key is not None or not total)
         # If the result is above the total, only etcd can say whether the counter was deleted, or this replica lags.
         if result is not None and keys.first_number(result) <= total:
             increment.settle_repeat(outcome_from_result(result, by, total))
             return increment
         self._deadlines.append((time.monotonic() + self._timeout, increment))
-        if not may_need_room or self.room.admits(client):
+        if not increment.may_need_room or self.room.admits(client):
             self._inbox.add(increment)
         elif result_key is not None:
             self._key_lookups.submit(result_key).add_done_callback(partial(self._add_if_repeat, increment))

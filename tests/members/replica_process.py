@@ -17,13 +17,13 @@ APP = Path(__file__).parents[2] / "app"
 
 
 @contextmanager
-def replica_process(cluster: Cluster) -> Iterator[str]:
-    """Run a replica during the block, and yield its URL."""
+def replica_process(cluster: Cluster, app: Path = APP) -> Iterator[str]:
+    """Run a replica during the block, and yield its URL. `app` is the folder with its release's code."""
     port = unused_port()
     environment = {
         **os.environ,
         **COUNTER,
-        "PYTHONPATH": str(APP),
+        "PYTHONPATH": str(app),
         "ETCD_ENDPOINTS": ",".join(f"http://{endpoint.host}:{endpoint.port}" for endpoint in cluster.endpoints),
         "MY_POD_IP": "127.0.0.1",
         "PORT": str(port),

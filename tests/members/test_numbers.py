@@ -95,18 +95,39 @@ def test_orders_get_no_gaps_from_concurrent_calls(replica, monkeypatch):
     assert_no_gaps(run_example("No gaps", replica), replica)
 
 
-def test_order_with_unusable_number_gets_new_key(own_cluster, replica):
+def test_orders_continue_after_count_is_lost(own_cluster, replica):
     shop = run_example("No gaps", replica)
-    shop["add_order"]("coffee")
+    own_cluster.etcdctl("del", "n/orders")
+    key = add_order(shop)
     retry(shop["number_orders"])
-    own_cluster.etcdctl("del", "n/orders")  # so the counter returns the same numbers again
+    assert [*shop["database"].execute("SELECT number FROM orders WHERE key = ?", [key])] == [(2,)], "at the first try"
 
-    shop["add_order"]("milk")
-    [[key]] = shop["database"].execute("SELECT key FROM orders WHERE number IS NULL")
+
+@pytest.mark.parametrize("result", [UNKNOWN_RESULT, b"1"], ids=["lost", "taken"])
+def test_order_with_unusable_number_gets_new_key(own_cluster, replica, result):
+    shop = run_example("No gaps", replica)
     with MemberClient(own_cluster.members[0].endpoint) as member:  # as if etcd had lost its data meanwhile
-        member.transact(TxnRequest(success=[put(result_key("orders", key), UNKNOWN_RESULT)]))
+        member.transact(TxnRequest(success=[put(result_key("orders", add_order(shop)), result)]))
     retry(shop["number_orders"])
     assert_no_gaps(shop, replica)
+
+
+def test_overtaken_order_keeps_its_number(replica):
+    shop = run_example("No gaps", replica)
+    requests.post(shop["COUNTER"], headers={"Idempotency-Key": add_order(shop)}, timeout=TIMEOUT).raise_for_status()
+    store_order(shop, increment(replica))
+    retry(shop["number_orders"])
+    assert_no_gaps(shop, replica)
+
+
+def test_order_gets_no_number_that_ignores_above(replica):
+    shop = run_example("No gaps", replica)
+    store_order(shop, 41999)
+    add_order(shop)
+    with FakeHttpServer({"POST /?above=41999": [Answer(b"2\n"), Answer(b"42000\n")]}) as old_and_new_replica:
+        shop["COUNTER"] = f"{old_and_new_replica.url}/"
+        shop["number_orders"]()
+    assert stored_numbers(shop) == [1, 41999, 42000]
 
 
 def test_tickets_are_sold_up_to_the_limit(replica):
@@ -151,15 +172,21 @@ def test_two_programs_get_different_invoice_numbers(replica):
     assert numbers == ["INV-2030-00001", "INV-2030-00002", "INV-2030-00001"]
 
 
-def test_old_count_is_continued(own_cluster, replica, programs):
-    endpoint = own_cluster.members[0].endpoint
-    etcdctl = f"{programs}/etcdctl --endpoints=127.0.0.1:{endpoint.port}"
-    for block in examples("Continue an old count", replica):
-        for example in block.split("$ ")[1:]:
-            command, _, output = example.partition("\n")
-            typed = command.replace("kubectl exec etcd-0 -- etcdctl", etcdctl)
-            done = subprocess.run(typed, shell=True, capture_output=True, text=True)
-            assert (command, done.stdout.strip()) == (command, output.strip())
+@pytest.mark.parametrize("last", [41999, 5_000_000_000])
+def test_old_count_is_continued(replica, capsys, last):
+    program = run_example("Continue an old count", replica)
+    assert capsys.readouterr().out == "42000\n"
+    program["LAST_OLD_NUMBER"] = last
+    first = max(last, 42000) + 1
+    assert [retry(program["order_number"], f"{last}:{order}") for order in "aba"] == [first, first + 1, first]
+
+
+def test_old_count_fails_if_above_is_ignored():
+    with (
+        FakeHttpServer({"POST /increment/orders?above=41999": Answer(b"41999\n")}) as earlier_release,
+        pytest.raises(RuntimeError, match="ignores `above`"),
+    ):
+        run_example("Continue an old count", earlier_release.url)
 
 
 def test_counter_in_use_is_raised_but_not_lowered(own_cluster, replica):
@@ -192,7 +219,7 @@ def test_javascript_takes_no_login_page_for_a_number():
     assert (done.stdout, "Error: <h1>Log in</h1>" in done.stderr) == ("", True)
 
 
-@pytest.mark.parametrize("heading", ["No gaps", "Sell 500 tickets", "A series for each year"])
+@pytest.mark.parametrize("heading", ["No gaps", "Sell 500 tickets", "A series for each year", "Continue an old count"])
 def test_python_recipe_sends_token(counter_with_clients, heading, monkeypatch):
     monkeypatch.delenv("COUNTER_TOKEN", raising=False)
     with pytest.raises(HTTPError, match="401"):
@@ -254,6 +281,23 @@ def lost_reply(proxy):
     future.result()
 
 
+def add_order(shop):
+    """Add an order without a number, and return its key."""
+    shop["add_order"]("milk")
+    [[key]] = shop["database"].execute("SELECT key FROM orders WHERE number IS NULL")
+    return key
+
+
+def store_order(shop, number):
+    """Store an order that has got its number elsewhere."""
+    with shop["database"] as database:
+        database.execute("INSERT INTO orders (item, key, number) VALUES ('jam', 'elsewhere', ?)", [number])
+
+
+def stored_numbers(shop):
+    return [number for [number] in shop["database"].execute("SELECT number FROM orders ORDER BY number")]
+
+
 def add_failing_order(shop):
     """Add an order that the database rejects, so that its transaction is rolled back."""
     with pytest.raises(sqlite3.IntegrityError):
@@ -269,7 +313,7 @@ def add_order_whose_number_is_lost(shop, proxy):
 
 def assert_no_gaps(shop, replica):
     """Check that the orders have all numbers up to the total, and each only once."""
-    numbers = [number for [number] in shop["database"].execute("SELECT number FROM orders ORDER BY number")]
+    numbers = stored_numbers(shop)
     assert numbers == list(range(1, len(numbers) + 1))
     assert requests.get(f"{replica}/fetch/orders", timeout=TIMEOUT).json()["value"] == len(numbers)
 

@@ -19,8 +19,8 @@ from falcon.media import MultipartFormHandler
 from counter.http.idempotency_key import is_key_name
 from service.falcon_app import MAX_QUOTED
 
-# What other counters call `by` and `limit`, in small letters, without `-` and `_`. For example, CountAPI has `amount`,
-# Abacus `value`, Infinispan `delta` and `upper-bound`, Redis `increment` and `ubound`, PostgreSQL `maxvalue`.
+# What other counters call our parameters, in small letters, without `-` and `_`. For example, CountAPI has `amount`,
+# Abacus `value`, Infinispan `delta` and `upper-bound`, Redis `increment` and `ubound`, PostgreSQL `minvalue`.
 _OTHER_NAMES = {
     "by": {
         "amount",
@@ -36,13 +36,21 @@ _OTHER_NAMES = {
         "value",
     },
     "limit": {"cap", "max", "maximum", "maxvalue", "ubound", "upperbound"},
+    "above": {
+        *("atleast", "floor", "greaterthan", "lbound", "lowerbound", "min", "minimum", "minvalue"),
+        *("init", "initial", "initialvalue", "start", "startafter", "startat", "startfrom", "startvalue", "startwith"),
+    },
 }
 
-# Longer names can't be a misspelled `limit`, and comparing them takes long.
+# These mean `above` only in an address that has nothing else but our parameters. Pages of lists have an `offset`, and
+# webhooks for text messages have a phone number as `from`.
+_AMBIGUOUS_NAMES = {"after", "from", "last", "offset", "since"}
+
+# Longer names can't be a misspelled `limit` or `above`, and comparing them takes long.
 _MAX_MISSPELLED_LENGTH = 8
 
-# From 0 to 1: how similar to `limit` a misspelled name is. With a letter too few it has 0.89, with two letters swapped
-# 0.8, but `list` has only 0.67.
+# From 0 to 1: how similar to `limit` or `above` a misspelled name is. With a letter too few it has 0.89, with two
+# letters swapped 0.8, but `list` has only 0.67, and `about` 0.6.
 _MIN_SIMILARITY = 0.8
 
 # Numbers out of range are meant as `by`, too. Python's clients may send 10 as 10.0.
@@ -56,11 +64,12 @@ _LOOSE_PARAMETER = re.compile(r"(?:\W|amp;)*([A-Za-z][A-Za-z_-]{0,30})\W+(.*)", 
 
 
 def reject_mistaken_parameters(environ: Mapping[str, Any], body: bytes) -> None:
-    """Reject an increment if its client means a `by` or a `limit` that would be ignored. Raises HTTPBadRequest."""
+    """Reject an increment if its client means a parameter that would be ignored. Raises HTTPBadRequest."""
     parameters = parse_qsl(environ["QUERY_STRING"], keep_blank_values=True)
     names = {name.lower() for name, _ in parameters}
     for name, value in _loose_parameters(environ["QUERY_STRING"]):
-        intended = _intended_parameter(name) if _is_whole_number(value) else None
+        is_alone = names - _OTHER_NAMES.keys() == {name.lower()}
+        intended = _intended_parameter(name, is_alone=is_alone) if _is_whole_number(value) else None
         if not intended or intended in names:
             continue
         if name.lower() == intended:
@@ -70,7 +79,7 @@ def reject_mistaken_parameters(environ: Mapping[str, Any], body: bytes) -> None:
             )
         raise falcon.HTTPBadRequest(
             description=f"The address has {f'{name}={value}'[:MAX_QUOTED]!r}, but the parameter is called "
-            f"`{intended}`: ?{intended}=N."
+            f"`{intended}`: ?{intended}=N.{' The value is then at least N + 1.' if intended == 'above' else ''}"
         )
     # A client that has `by` in the address knows where parameters belong, so its body is for something else.
     if not body or "by" in names:
@@ -104,14 +113,20 @@ def _loose_parameters(query: str) -> list[tuple[str, str]]:
     return [(match[1], match[2]) for match in matches if match]
 
 
-def _intended_parameter(name: str) -> str | None:
-    """Return the parameter that people mean by a name, or None if they mean something else."""
+def _intended_parameter(name: str, *, is_alone: bool) -> str | None:
+    """Return the parameter that people mean by a name, or None if they mean something else.
+
+    `is_alone`: whether all other parameters of the address are ours.
+    """
     plain_name = re.sub("[-_]", "", name.lower())
+    if is_alone and plain_name in _AMBIGUOUS_NAMES:
+        return "above"
     for parameter, other_names in _OTHER_NAMES.items():
         if plain_name == parameter or plain_name in other_names:
             return parameter
-    is_short = len(plain_name) <= _MAX_MISSPELLED_LENGTH
-    return "limit" if is_short and get_close_matches(plain_name, ["limit"], cutoff=_MIN_SIMILARITY) else None
+    if len(plain_name) > _MAX_MISSPELLED_LENGTH:
+        return None
+    return next(iter(get_close_matches(plain_name, ["limit", "above"], cutoff=_MIN_SIMILARITY)), None)
 
 
 def _parameter_in_body(body: bytes, content_type: str) -> str | None:
@@ -124,9 +139,9 @@ def _parameter_in_body(body: bytes, content_type: str) -> str | None:
             numbers = {name.lower() for name, value in fields.items() if _is_whole_number(value)}
             if "by" in numbers:
                 return "by"
-            # Many webhooks have a `limit` among other fields.
-            if "limit" in numbers and {name.lower() for name in fields} <= {"by", "limit"}:
-                return "limit"
+            # Many webhooks have a `limit` or an `above` among other fields.
+            if numbers and {name.lower() for name in fields} <= _OTHER_NAMES.keys():
+                return min(numbers)
     return None
 
 

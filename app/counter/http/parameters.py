@@ -21,6 +21,9 @@ _MAX_BY = 1_000_000
 # JavaScript can't represent all larger numbers.
 _MAX_LIMIT = 2**53 - 1
 
+# This leaves seven trillion more numbers that JavaScript can represent.
+_MAX_ABOVE = 9 * 10**15
+
 # Headers in which browsers and Turbo name the purpose of a request, and those that Next.js and htmx send only in
 # advance.
 _PURPOSE_HEADERS = {"HTTP_SEC_PURPOSE", "HTTP_X_SEC_PURPOSE", "HTTP_PURPOSE", "HTTP_X_PURPOSE", "HTTP_X_MOZ"}
@@ -46,16 +49,14 @@ def by(environ: Mapping[str, Any]) -> int | None:
     reject_mistaken_parameters(environ, body)
     if key_header(environ) is None:
         reject_misplaced_key(environ, body)
-    text = _parameter(environ, "by", None)
-    return None if text is None else _whole_number("by", text, 1, _MAX_BY)
+    return _whole_number(environ, "by", 1, _MAX_BY)
 
 
-def limit(environ: Mapping[str, Any]) -> int | None:
-    """Return the largest total that an increment may lead to, or None if there is no limit."""
+def limit_and_above(environ: Mapping[str, Any]) -> tuple[int | None, int]:
+    """Return the largest total that an increment may lead to, or None, and the number that it must get above."""
     if not environ["QUERY_STRING"]:  # as nearly always
-        return None
-    text = _parameter(environ, "limit", None)
-    return None if text is None else _whole_number("limit", text, 0, _MAX_LIMIT)
+        return None, 0
+    return _whole_number(environ, "limit", 0, _MAX_LIMIT), _whole_number(environ, "above", 0, _MAX_ABOVE) or 0
 
 
 def key(environ: Mapping[str, Any]) -> str | None:
@@ -89,8 +90,11 @@ def key_header(environ: Mapping[str, Any]) -> str | None:
     return header
 
 
-def _whole_number(parameter: str, text: str, minimum: int, maximum: int) -> int:
-    """Return a parameter's text as a number."""
+def _whole_number(environ: Mapping[str, Any], parameter: str, minimum: int, maximum: int) -> int | None:
+    """Return a parameter of the address as a number, or None if the address lacks it."""
+    text = _parameter(environ, parameter, None)
+    if text is None:
+        return None
     if not (text.isascii() and text.isdigit() and len(text) <= len(str(maximum)) and minimum <= int(text) <= maximum):
         raise falcon.HTTPBadRequest(
             description=f"`{parameter}` is {text[:MAX_QUOTED]!r}, but must be a whole number from "

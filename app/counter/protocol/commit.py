@@ -9,8 +9,8 @@ A receipt changes when, and only when, a batch of its owner is counted. So each 
 and however often, as long as the batch itself stays the same. The receipt's value has the totals before the batch, from
 which the owner knows the values of all its increments.
 
-An increment that would exceed its limit raises nothing. The committer and the batch's owner both call
-`apply_increments` with the same totals, so they agree on which increments these are.
+An increment may skip numbers to get above its `above`, and raises nothing if it would exceed its limit. The committer
+and the batch's owner both call `apply_increments` with the same totals, so they agree on all values.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -41,15 +41,19 @@ class Increment:
         by: By how much the counter is raised.
         result_key: The key in etcd that gets the result, or None if the increment has no Idempotency-Key.
         limit: The largest total that the increment may lead to, or None if any total is allowed.
+        above: The total from which the increment counts, if the counter's own is smaller.
     """
 
-    __slots__ = ("by", "limit", "name", "result_key")
+    __slots__ = ("above", "by", "limit", "name", "result_key")
 
-    def __init__(self, name: str = "", by: int = 1, result_key: bytes | None = None, limit: int | None = None) -> None:
+    def __init__(
+        self, name: str = "", by: int = 1, result_key: bytes | None = None, limit: int | None = None, above: int = 0
+    ) -> None:
         self.name = name
         self.by = by
         self.result_key = result_key
         self.limit = limit
+        self.above = above
 
 
 class OverLimit(NamedTuple):
@@ -68,7 +72,7 @@ class Batch:
     Attributes:
         receipt: The key of the owner's receipt.
         receipt_revision: The revision that last wrote the receipt, as far as the owner knows.
-        counted: By how much the owner has raised all counters with this receipt before the batch.
+        counted: How many numbers the owner has taken with this receipt before the batch.
         increments: The increments. No two have the same `result_key`.
     """
 
@@ -157,8 +161,11 @@ class _Transaction:
         totals = {name: total.value for name, total in self._known_totals.items()}
         for batch in batches:
             previous = self._previous_totals[batch.receipt] = {name: totals[name] for name in batch.counter_names}
-            self._results |= results_of(batch.increments, apply_increments(batch.increments, totals))
-            self._receipts.append(_put_receipt(batch, previous, batch.counted + sum_of_increases(previous, totals)))
+            values = apply_increments(batch.increments, totals)
+            self._results |= results_of(batch.increments, values)
+            self._receipts.append(
+                _put_receipt(batch, previous, batch.counted + numbers_taken(batch.increments, values))
+            )
         # A new counter whose increments all exceed their limits still has the total 0, and gets no key.
         self._new_totals = {name: total for name, total in totals.items() if total}
 
@@ -221,12 +228,13 @@ def apply_increments(increments: Iterable[Increment], totals: dict[str, int]) ->
     """Apply increments to `totals`, one after the other. Returns the value of each, or OverLimit."""
     values: list[ValueOrOverLimit] = []
     for increment in increments:
-        total = totals[increment.name] + increment.by
-        if increment.limit is None or total <= increment.limit:
-            totals[increment.name] = total
-            values.append(total)
+        total = totals[increment.name]
+        value = (total if total > increment.above else increment.above) + increment.by  # faster than `max`
+        if increment.limit is None or value <= increment.limit:
+            totals[increment.name] = value
+            values.append(value)
         else:
-            values.append(OverLimit(totals[increment.name]))
+            values.append(OverLimit(total))
     return values
 
 
@@ -239,9 +247,9 @@ def results_of(increments: Sequence[Increment], values: Sequence[ValueOrOverLimi
     }
 
 
-def sum_of_increases(before: Mapping[str, int], after: Mapping[str, int]) -> int:
-    """Return by how much the totals in `before` were raised, all together. `after` may have more totals."""
-    return sum(after[name] - total for name, total in before.items())
+def numbers_taken(increments: Sequence[Increment], values: Sequence[ValueOrOverLimit]) -> int:
+    """Return how many numbers the increments have got. Skipped numbers are left out, or they would look like load."""
+    return sum(each.by for each, value in zip(increments, values, strict=True) if isinstance(value, int))
 
 
 def _put_receipt(batch: Batch, previous_totals: Mapping[str, int], counted: int) -> RequestOp:

@@ -23,9 +23,9 @@ from counter.protocol.commit import (
     ReceiptGone,
     apply_increments,
     commit,
+    numbers_taken,
     read_outcome,
     results_of,
-    sum_of_increases,
 )
 from counter.protocol.epoch_joiner import EpochJoiner, OwnReceipt
 from counter.protocol.epoch_state import Total
@@ -137,7 +137,7 @@ class CountingLoop:
         totals = dict(outcome.previous_totals)
         values = apply_increments(increments, totals)
         receipt.revision = revision
-        receipt.counted += sum_of_increases(outcome.previous_totals, totals)
+        receipt.counted += numbers_taken(increments, values)
         # Other batches in the same transaction may have raised the totals further. The earlier revision makes the next
         # commit fail, and read the totals.
         mod_revision = revision if outcome.is_only_batch else revision - 1

@@ -28,7 +28,7 @@ class OwnReceipt:
 
     Attributes:
         revision: The revision that last wrote the receipt.
-        counted: By how much this replica has raised all counters with the receipt.
+        counted: How many numbers this replica has taken with the receipt, of all counters.
     """
 
     key: str

@@ -44,7 +44,7 @@ class Total(NamedTuple):
 
 
 class Receipt(NamedTuple):
-    """A replica's receipt: the revision that created it, and by how much its owner has raised all counters with it."""
+    """A replica's receipt: the revision that created it, and how many numbers its owner has taken with it."""
 
     create_revision: int
     counted: int

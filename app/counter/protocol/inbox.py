@@ -43,14 +43,17 @@ class PendingIncrement(Increment):
     Attributes:
         is_in_doubt: Whether it can't be found out any more if the increment was counted.
         is_replayed: Whether the outcome is known to be that of an earlier request with the same key.
+        may_need_room: Whether the replica did not know its key or its counter when the increment arrived.
         outcome: The outcome, or None if the increment is not settled yet.
     """
 
-    __slots__ = ("_callbacks", "_lock", "is_in_doubt", "is_replayed", "outcome")
+    __slots__ = ("_callbacks", "_lock", "is_in_doubt", "is_replayed", "may_need_room", "outcome")
 
-    def __init__(self, name: str = "", by: int = 1, result_key: bytes | None = None, limit: int | None = None) -> None:
-        super().__init__(name, by, result_key, limit)
-        self.is_in_doubt = self.is_replayed = False
+    def __init__(
+        self, name: str = "", by: int = 1, result_key: bytes | None = None, limit: int | None = None, above: int = 0
+    ) -> None:
+        super().__init__(name, by, result_key, limit, above)
+        self.is_in_doubt = self.is_replayed = self.may_need_room = False
         self.outcome: IncrementOutcome | None = None
         self._lock = threading.Lock()
         self._callbacks: list[Callable[[PendingIncrement], object]] = []

@@ -178,25 +178,29 @@ class _Handler(socketserver.StreamRequestHandler):
 
 
 def encode_batch(batch: Batch) -> bytes:
-    """Encode a batch. If increments have limits, these are an additional field at the end.
+    """Encode a batch. The increments' limits, and then their `above`, are fields at the end, but only if needed.
 
-    Releases that know no limits must reject such a batch, and the additional field makes them do so. They can read all
-    other batches, and expect `counted` to include the batch itself.
+    Releases that don't know one of these must reject such a batch, and the additional field makes them do so. They can
+    read all other batches, and expect `counted` to include the batch itself.
     """
     increments = [(each.name, each.by, each.result_key and each.result_key.hex()) for each in batch.increments]
-    limits = [each.limit for each in batch.increments]
     counted = batch.counted + sum(each.by for each in batch.increments)
-    has_limits = any(limit is not None for limit in limits)
-    return _line([batch.receipt, batch.receipt_revision, counted, increments, *([limits] if has_limits else [])])
+    fields = [batch.receipt, batch.receipt_revision, counted, increments]
+    limits = [each.limit for each in batch.increments]
+    aboves = [each.above for each in batch.increments]
+    if any(aboves):
+        return _line([*fields, limits, aboves])
+    return _line([*fields, limits] if any(limit is not None for limit in limits) else fields)
 
 
 def parse_batch(line: bytes) -> Batch:
     """Decode a batch. Raises ValueError and TypeError if it has another format."""
     receipt, revision, counted, encoded_increments, *optional_fields = json.loads(line)
-    [limits] = optional_fields or [[None] * len(encoded_increments)]
+    defaults = [[None] * len(encoded_increments), [0] * len(encoded_increments)]
+    limits, aboves = optional_fields + defaults[len(optional_fields) :]
     increments = [
-        Increment(name, by, None if key is None else bytes.fromhex(key), limit)
-        for (name, by, key), limit in zip(encoded_increments, limits, strict=True)
+        Increment(name, by, None if key is None else bytes.fromhex(key), limit, above)
+        for (name, by, key), limit, above in zip(encoded_increments, limits, aboves, strict=True)
     ]
     return Batch(receipt, revision, counted - sum(each.by for each in increments), increments)
 

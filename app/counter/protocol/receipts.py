@@ -1,6 +1,6 @@
 """A replica's receipt: the key `w/ADDRESS/POD/NODE/ID`, which each of the replica's batches writes.
 
-Its value has the totals before the last batch, and by how much the replica has raised all counters with this receipt:
+Its value has the totals before the last batch, and how many numbers the replica has taken with this receipt:
 `NAME=TOTAL NAME=TOTAL +=COUNTED`.
 """
 
@@ -37,5 +37,5 @@ def previous_totals_in(value: bytes) -> dict[str, int]:
 
 
 def counted_in(value: bytes) -> int:
-    """Return by how much the owner has raised all counters with this receipt."""
+    """Return how many numbers the owner has taken with this receipt, of all counters."""
     return int(value.rpartition(b" +=")[2]) if b" +=" in value else 0

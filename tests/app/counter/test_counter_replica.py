@@ -213,6 +213,13 @@ def test_restored_total_decreases_only_in_new_count_epoch(start, store, monkeypa
     assert value_of(replica.increment()) == value
 
 
+def test_skipped_numbers_are_not_shown_as_load(start):
+    committer, other = start(), start()
+    values = [value_of(replica.increment(by=2, above=41999)) for replica in (other, committer, other)]
+    assert values == [42001, 42003, 42005]
+    wait_until(lambda: sorted(each.counted for each in list(committer.epoch_state.receipts.values())) == [2, 4])
+
+
 def test_count_survives_empty_etcd_if_replica_remembers(start, store, monkeypatch):
     """If the record is lost, too, and there is no backup, the controller takes this for a first start."""
     monkeypatch.setattr(replica_module, "_RECEIPT_CHECK_INTERVAL", 0.01)

@@ -33,8 +33,8 @@ class Increment:
         client.require_count(name)
         parameters.reject_prefetch(environ)
         by = environ[_BY] = parameters.by(environ)
-        limit = parameters.limit(environ)
-        return self._replica.increment(name, by or 1, parameters.key(environ), limit, client.name)
+        limit, above = parameters.limit_and_above(environ)
+        return self._replica.increment(name, by or 1, parameters.key(environ), limit, above, client.name)
 
     def on_get(self, request: falcon.Request, response: falcon.Response, **_name: str) -> None:
         increment = request.env[PENDING]
@@ -43,7 +43,7 @@ class Increment:
         if isinstance(outcome, IncrementFailure):
             raise _http_error(outcome, increment.name, is_etcd_full=self._replica.is_etcd_full)
         if isinstance(outcome, OverLimit):
-            raise OverLimitError(outcome.total, increment.by, increment.limit)
+            raise OverLimitError(outcome.total, increment)
         if increment.is_replayed:
             response.set_header("Idempotent-Replayed", "true")
         if by := request.env[_BY]:
@@ -59,7 +59,7 @@ class Increment:
         client = environ[_CLIENT].name
         value = increment.outcome if isinstance(increment.outcome, int) else None
         self._metrics.increment_answered(increment.outcome, client)
-        is_first_of_counter = value == increment.by
+        is_first_of_counter = increment.may_need_room and value == increment.above + increment.by
         if value and not increment.is_replayed and (increment.result_key or is_first_of_counter):
             self._metrics.room_taken(client)
         if _log.isEnabledFor(logging.DEBUG):
@@ -68,6 +68,7 @@ class Increment:
                 "counter": increment.name,
                 "value": value,
                 "by": increment.by,
+                "above": increment.above or None,
                 "key": parameters.key_header(environ),
                 "replayed": increment.is_replayed,
             }
@@ -83,10 +84,10 @@ class OverLimitError(falcon.HTTPPreconditionFailed):
             for the value of an increment.
     """
 
-    def __init__(self, total: int, by: int, limit: int) -> None:
-        super().__init__(
-            description=f"not counted: the total is {total}, and {by} more would exceed the limit {limit}."
-        )
+    def __init__(self, total: int, increment: PendingIncrement) -> None:
+        by, limit, above = increment.by, increment.limit, increment.above
+        step = f"{by} more than {above} (`above`)" if above > total else f"{by} more"
+        super().__init__(description=f"not counted: the total is {total}, and {step} would exceed the limit {limit}.")
         self.extra_fields = {"total": total, "limit": limit}
 
 

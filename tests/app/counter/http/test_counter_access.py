@@ -207,6 +207,12 @@ def test_only_new_keys_and_counters_are_additions(send, dependencies):
     assert dependencies.metrics.registry.get_sample_value("counter_client_additions_total", {"client": "shop"}) == 3
 
 
+def test_above_is_addition_only_for_new_counter(send, dependencies):
+    for above in (41999, 42000, 50000):
+        send("POST", f"/increment/orders?above={above}", "shop")
+    assert dependencies.metrics.registry.get_sample_value("counter_client_additions_total", {"client": "shop"}) == 1
+
+
 def test_client_with_token_uses_the_reserve(send, store, replica):
     store.database_size = SETTINGS.max_database_bytes + 1
     replica.room.update(store.database_size)

@@ -48,6 +48,7 @@ BODIES_WITH_LIMIT = {
 OTHER_BODIES = {
     "webhook with a name as `by`": (JSON, '{"event": "order", "by": "alice"}'),
     "webhook with a `limit`": (JSON, '{"event": "page", "limit": 100, "offset": 0}'),
+    "webhook with a threshold": (JSON, '{"sensor": "cellar", "above": 25}'),
     "form with a `limit`": (FORM, "event=&limit=100"),
     "`by` in an inner object": (JSON, '{"order": {"by": 100}}'),
     "`by` that is true": (JSON, '{"by": true}'),
@@ -89,6 +90,11 @@ def test_limit_alone_in_the_body_is_refused(client, replica, content_type, body)
     assert result.json["message"] == "`limit` is in the body, but belongs in the address: ?limit=N."
 
 
+@pytest.mark.parametrize("body", ["above=41999", '{"above": 41999, "limit": 50000}', '{"params": {"above": 41999}}'])
+def test_above_in_the_body_is_refused(client, body):
+    assert post(client, body=body).json["message"] == "`above` is in the body, but belongs in the address: ?above=N."
+
+
 @pytest.mark.parametrize(("content_type", "body"), OTHER_BODIES.values(), ids=OTHER_BODIES)
 def test_other_bodies_are_ignored(client, content_type, body):
     assert post(client, "", content_type, body).json["value"] == 1
@@ -106,6 +112,8 @@ def test_body_is_ignored_beside_by_in_the_address(client, body):
         *[(query, "by") for query in ["a=b&count=5", "step=0", "value=10000000", "limit=500&amount=5"]],
         *[(query, "limit") for query in ["limt=500", "limits=500", "limti=500", "max=500", "upper-bound=500"]],
         ("by=2&max=500", "limit"),
+        *[(query, "above") for query in ["start=5", "a=b&start_at=5", "min=5", "floor=5", "initialValue=5"]],
+        *[(query, "above") for query in ["from=5", "by=2&after=5", "Offset=5&limit=9", "abov=5", "abvoe=5"]],
     ],
 )
 def test_other_name_of_a_parameter_is_refused(client, replica, query, parameter):
@@ -124,6 +132,13 @@ def test_refusal_quotes_the_unknown_parameter(client):
     [
         *["_=1766400000", "t=1766400000", "cb=123", "v=2", "utm_source=x", "utm_id=5", "fbclid=IwAR0", "gclid=5"],
         *["page=2", "list=5", "time=5", "account=5", "id=5", "count=true", "n=1766400000", "amount", "5"],
+        *[
+            "From=%2B15550100&To=%2B15550101",
+            "offset=20&page_size=10",
+            "from=newsletter",
+            "start=2026-01-01",
+            "about=5",
+        ],
     ],
 )
 def test_other_parameters_are_ignored(client, query):
@@ -139,6 +154,7 @@ def test_other_names_are_ignored_beside_the_parameter(client):
     [
         *("by=2&amp;limit=2", "by=2&amp;amp;limit=2", "limit=9&amp;by=2", "by=2&amp%3Blimit=2", r"a=b\u0026limit=2"),
         *("a=b?limit=2", "a=b;limit=2", "a&?limit=2", "%20limit=2", "limit%20=2", "limit%3D2", "limit[]=2", "by:2"),
+        *("by=2&amp;above=2", "above>2"),
     ],
 )
 def test_garbled_parameter_is_refused(client, replica, query):

@@ -83,6 +83,18 @@ def test_batch_without_limits_has_the_previous_format():
     assert encode_batch(parse_batch(encode_batch(limited))) == encode_batch(limited)
 
 
+def test_batch_with_above_has_another_field():
+    """Earlier releases accept five fields at most, so they never count such a batch without its `above`."""
+    line = encode_batch(replace(BATCH, increments=[Increment("a", above=41999), Increment("a")]))
+    assert json.loads(line)[4:] == [[None, None], [41999, 0]]
+    assert encode_batch(parse_batch(line)) == line
+
+
+def test_batch_with_unknown_field_is_rejected():
+    with pytest.raises(ValueError, match="too many values"):
+        parse_batch(b'["w/1",17,1,[["a",1,null]],[null],[5],["of a later release"]]')
+
+
 def test_peer_without_answer_is_avoided_for_longer_each_time(server, inbox, monkeypatch):
     now = time.monotonic()
     monkeypatch.setattr("time.monotonic", lambda: now)

@@ -63,6 +63,30 @@ def test_key_refused_by_limit_can_count_later(client):
     assert values(client, "/increment?limit=1", "/increment?limit=0", Idempotency_Key="a") == [1, 1]
 
 
+def test_above_skips_only_numbers_not_yet_reached(client):
+    queries = ["above=0", "above=41999", "above=41999", "above=42001", "above=7", "", f"above={9 * 10**15}"]
+    expected = [1, 42000, 42001, 42002, 42003, 42004, 9 * 10**15 + 1]
+    assert values(client, *(f"/increment?{query}" for query in queries)) == expected
+
+
+def test_all_reserved_numbers_are_above(client):
+    assert values(client, "/increment?by=95") == [95]
+    assert client.simulate_post("/increment?above=100&by=10").json == expected_body(110, first=101)
+
+
+def test_above_over_the_limit_raises_nothing(client):
+    assert values(client, "/increment") == [1]
+    refused = client.simulate_post("/increment?above=500&limit=500")
+    message = "not counted: the total is 1, and 1 more than 500 (`above`) would exceed the limit 500."
+    assert (refused.status_code, refused.json["message"], refused.json["total"]) == (412, message, 1)
+    assert values(client, "/increment", "/increment?above=499&limit=500") == [2, 500]
+
+
+def test_repeat_keeps_its_value_despite_larger_above(client):
+    assert values(client, "/increment?above=10", "/increment?above=20", Idempotency_Key="a") == [11, 11]
+    assert values(client, "/increment") == [12]
+
+
 def test_key_counts_once_per_counter(client):
     paths = ["/increment", "/increment/orders"]
     assert values(client, *paths, *paths, Idempotency_Key="a") == [1, 1, 1, 1]
@@ -93,6 +117,8 @@ def test_key_with_another_by_returns_422(client):
         *[(f"/increment/{name}", {}, 400, "not '.' or '..' alone") for name in [".", "..", "%2E%2e", "../"]],
         *[(f"/increment?by={by}", {}, 400, "from 1 to 1000000") for by in ["0", "1000001", "-1", "1.5", "x", "", "²"]],
         *[(f"/increment?limit={limit}", {}, 400, "from 0 to 90071") for limit in ["", "-1", "5.0", "x", 2**53]],
+        *[(f"/increment?above={n}", {}, 400, "0 to 9000000000000000.") for n in ["", "-1", "None", 9 * 10**15 + 1]],
+        ("/increment?Above=5", {}, 400, "'Above=5', but must have `above` once, in small letters"),
         ("/increment?limit=5&limit=6", {}, 400, "'limit=5&limit=6', but must have `limit` once"),
         ("/increment/Z%C3%A4hler", {}, 400, "name is 'Zähler', but must be"),
         ("/increment?by=1,000", {}, 400, "`by` is '1,000', but must be"),
