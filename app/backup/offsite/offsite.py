@@ -101,9 +101,12 @@ class Offsite:
         return (datetime.now(UTC) - self._complete_at).total_seconds() if self._complete_at else None
 
     def _problem(self) -> str | None:
+        """Return why the bucket can't be used, or else why there is nothing new to upload."""
         reason_for = self._problems.of
-        local_reason = reason_for("volume") or reason_for("log")
-        return reason_for(_JOURNAL) or reason_for(_SNAPSHOTS) or (local_reason and f"{Reason.LOCAL}: {local_reason}")
+        if problem := reason_for(_JOURNAL) or reason_for(_SNAPSHOTS):
+            return problem
+        local_problem = reason_for("volume") or reason_for("log")
+        return f"{Reason.LOCAL}: {local_problem}" if local_problem and self._allowed_cluster else None
 
     def _run_repeatedly(self, kind: str, work: Callable[[], bool], stopping: threading.Event) -> None:
         """Do some work until backup stops. It returns False if it has not tried what failed last."""

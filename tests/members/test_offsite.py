@@ -1,0 +1,392 @@
+"""Backup with a real etcd and a real S3 server: what reaches the bucket, and what comes back from it."""
+
+import base64
+import secrets
+import shutil
+import socket
+import time
+from contextlib import closing, suppress
+from datetime import timedelta
+
+import pytest
+from aetcd.rpc import TxnRequest
+from obstore.store import S3Store
+
+from backup import backlog
+from backup.offsite import offsite
+from backup.problems import SnapshotError
+from etcd import keys
+from etcd.client import EtcdClient
+from etcd.endpoints import Endpoint
+from etcd.operations import put
+from local.garage import BUCKET, REGION, running_garage
+from member import journal
+from service.epochs import View, parse_epoch
+from tests.members.cluster import wait_until
+from tests.ports import unused_ports
+from tools import conda_forge
+
+pytestmark = pytest.mark.skipif(not conda_forge.runs_here(), reason="conda-forge's Garage does not run here")
+
+
+@pytest.fixture
+def garage(tmp_path):
+    with running_garage(tmp_path / "garage") as server:
+        yield server
+
+
+@pytest.fixture
+def objects(garage):
+    """Return the objects of the deployment under test, as people see them."""
+    return S3Store(
+        BUCKET,
+        prefix="prod",
+        endpoint=garage.endpoint,
+        region=REGION,
+        access_key_id=garage.access_key_id,
+        secret_access_key=garage.secret_access_key,
+        client_options={"allow_http": True},
+    )
+
+
+@pytest.fixture
+def start(start_backup, garage, monkeypatch):
+    """Start a backup with a bucket. By default, its volume is new, and its etcd does not answer."""
+    monkeypatch.setattr(offsite, "INTERVAL", 0.1)
+    monkeypatch.setattr(offsite, "CHECK_INTERVAL", 0.3)
+    monkeypatch.setattr(offsite, "PATIENCE", 600)
+    monkeypatch.setattr("etcd.client.CALL_TIMEOUT", 5.0)
+
+    def start(endpoints=(), volume="", **changes):
+        settings = {
+            "offsite_url": f"s3://{BUCKET}/prod",
+            "offsite_endpoint": garage.endpoint,
+            "offsite_region": REGION,
+            "offsite_access_key_id": garage.access_key_id,
+            "offsite_secret_access_key": garage.secret_access_key,
+            "offsite_owner": "numbers/prod",
+        }
+        endpoints = endpoints or [Endpoint("127.0.0.1", next(unused_ports()))]
+        return start_backup(endpoints, volume or secrets.token_hex(4), **settings | changes)
+
+    return start
+
+
+class Running:
+    """A deployment that counts, and has a bucket. Its cluster is shared, so other tests' counters are ignored."""
+
+    def __init__(self, cluster, start):
+        self.endpoints = cluster.endpoints
+        self.etcd = EtcdClient(cluster.endpoints)
+        self.prefix = f"{secrets.token_hex(4)}."
+        self.backup = start(cluster.endpoints, "running")
+
+    def write(self, **totals):
+        puts = [put(keys.total_key(self.prefix + name), b"%d" % total) for name, total in totals.items()]
+        return self.etcd.transact(TxnRequest(success=puts)).header.revision
+
+    def count(self, **totals):
+        """Write totals, and wait until the bucket has them."""
+        self.write(**totals)
+        wait_until_copied(self.backup)
+
+    def totals_in(self, backup):
+        """Return the totals with which an epoch would begin from a backup's volume."""
+        snapshot = backup.find_snapshot("latest")
+        totals = backup.totals_in(snapshot) | {
+            keys.counter_name(key): int(value)
+            for key, value in changes_after_snapshot(backup).items()
+            if key.startswith(keys.TOTAL_PREFIX)
+        }
+        return {name.removeprefix(self.prefix): total for name, total in totals.items() if name.startswith(self.prefix)}
+
+    def close(self):
+        self.etcd.close()
+
+
+@pytest.fixture
+def running(cluster, start):
+    with closing(Running(cluster, start)) as deployment:
+        deployment.count(invoices=1, orders=1)
+        yield deployment
+
+
+def bucket_of(backup):
+    return backup.summary.status()["offsite"]
+
+
+def wait_until_copied(backup):
+    """Wait until the bucket has all that was written before this call."""
+    called_at = time.monotonic()
+
+    def is_copied():
+        age = bucket_of(backup)["age"]
+        return age is not None and age < time.monotonic() - called_at - 0.01
+
+    wait_until(is_copied, "the bucket has everything")
+
+
+def wait_for_problem(backup, reason):
+    wait_until(lambda: (bucket_of(backup)["problem"] or "").startswith(reason), f"backup reports {reason}")
+    return bucket_of(backup)["problem"]
+
+
+def wait_until_filled(backup):
+    """Return the overview that the controller gets once backup has a snapshot."""
+    overviews = []
+
+    def is_filled():
+        with suppress(SnapshotError):
+            overviews.append(backup.overview())
+            return overviews[-1]["newest"]
+
+    wait_until(is_filled, "backup has filled its volume")
+    return overviews[-1]
+
+
+def assert_no_epoch_begins_empty(backup):
+    overview = backup.summary.describe_all()
+    assert overview["snapshots"] == []
+    assert overview["offsite"]["may_have_count"]
+
+
+def changes_after_snapshot(backup):
+    lines = backup.journal_after(backup.find_snapshot("latest"))
+    return {
+        base64.b64decode(key): base64.b64decode(value or "")
+        for _, changes in journal.decode(lines)
+        for key, value in changes.items()
+    }
+
+
+def names(objects, folder):
+    return [each["path"] for each in objects.list(folder).collect()]
+
+
+def upload_another_snapshot(running, objects, monkeypatch):
+    """Take a snapshot, and let the bucket's one be too old until it has a successor."""
+    revision = running.backup.take_snapshot("request").revision
+    with monkeypatch.context() as patch:
+        patch.setattr(offsite, "SNAPSHOT_LIFETIME", timedelta())
+        wait_until(lambda: f"-R{revision:020}-" in names(objects, "snapshots")[-1], "the snapshot is uploaded")
+
+
+def flip_a_byte(objects, name):
+    content = bytearray(objects.get(name).bytes())
+    content[len(content) // 2] ^= 1
+    objects.put(name, bytes(content))
+
+
+def metric(backup, name):
+    [sample] = [
+        sample for family in backup._metrics.registry.collect() for sample in family.samples if sample.name == name
+    ]
+    return sample
+
+
+def test_empty_volume_gets_snapshot_and_journal(running, start):
+    running.count(invoices=2)
+    running.count(invoices=3, refunds=1)
+    revision = running.write(orders=7)
+    wait_until_copied(running.backup)
+    running.backup.close()
+
+    backup = start()
+    overview = wait_until_filled(backup)
+
+    assert running.totals_in(backup) == {"invoices": 3, "orders": 7, "refunds": 1}
+    assert overview["end"] == (overview["offsite"]["last_epoch"], revision)
+    assert overview["offsite"]["problem"] is None
+
+
+def test_only_an_empty_bucket_allows_an_empty_epoch(start):
+    backup = start()
+    wait_until(lambda: not bucket_of(backup)["may_have_count"], "backup has read the bucket")
+    assert backup.overview()["snapshots"] == []
+
+
+def test_old_copy_of_volume_gets_newer_journal(running, start, tmp_path):
+    shutil.copytree(tmp_path / "running", tmp_path / "restored")
+    running.count(invoices=500)
+    running.backup.close()
+
+    backup = start(volume="restored")
+    wait_until_filled(backup)
+
+    assert running.totals_in(backup) == {"invoices": 500, "orders": 1}
+
+
+def test_idle_deployment_adds_snapshots_and_changes_nothing(running, objects, monkeypatch):
+    before = objects.list().collect()
+    snapshot_count = len(names(objects, "snapshots"))
+    monkeypatch.setattr(offsite, "SNAPSHOT_LIFETIME", timedelta(seconds=1))
+    monkeypatch.setattr("backup.service._MAX_UPLOAD_AGE", timedelta())
+
+    wait_until(lambda: len(names(objects, "snapshots")) >= snapshot_count + 2, "more snapshots are uploaded")
+
+    after = objects.list().collect()
+    assert [each for each in before if each not in after] == []
+
+
+def test_damaged_newest_snapshot_loses_nothing(running, start, objects, monkeypatch, caplog):
+    running.count(invoices=2)
+    upload_another_snapshot(running, objects, monkeypatch)
+    running.count(orders=2)
+    running.backup.close()
+    newest = names(objects, "snapshots")[-1].partition("-C")[0]
+    for name in names(objects, "snapshots"):
+        if name.startswith(newest):
+            flip_a_byte(objects, name)
+
+    backup = start()
+    wait_until_filled(backup)
+
+    assert running.totals_in(backup) == {"invoices": 2, "orders": 2}
+    assert f"can't use s3://numbers/prod/{newest}" in caplog.text
+
+
+@pytest.mark.parametrize("spoil", [S3Store.delete, flip_a_byte])
+def test_journal_is_used_beyond_a_gap(running, start, objects, spoil, caplog):
+    lost_revision = running.write(invoices=2, orders=2)
+    wait_until_copied(running.backup)
+    running.count(invoices=3)
+    running.backup.close()
+    spoil(objects, next(name for name in names(objects, "journal") if f"-R{lost_revision:020}-" in name))
+
+    backup = start()
+    wait_until_filled(backup)
+
+    assert running.totals_in(backup) == {"invoices": 3, "orders": 1}
+    assert f"lacks the revisions {lost_revision} to {lost_revision}" in caplog.text
+    # So replicas that have survived merge all that they know, and begin a new count epoch.
+    assert parse_epoch(changes_after_snapshot(backup)[keys.EPOCH]).restored_view == View()
+
+
+@pytest.mark.parametrize(("spoil", "detail"), [(flip_a_byte, "are damaged"), (S3Store.delete, "only a journal")])
+def test_bucket_without_usable_snapshot_is_not_empty(running, start, objects, spoil, detail):
+    running.count(invoices=2)
+    running.backup.close()
+    for name in names(objects, "snapshots"):
+        spoil(objects, name)
+
+    backup = start()
+
+    assert detail in wait_for_problem(backup, "the bucket has no usable snapshot")
+    assert_no_epoch_begins_empty(backup)
+
+
+@pytest.mark.parametrize(
+    ("mistake", "reason", "detail"),
+    [
+        ({"offsite_secret_access_key": "0" * 64}, "the keys are refused", "Invalid signature"),
+        ({"offsite_url": "s3://numbres/prod"}, "the bucket does not exist", "Create it, or correct offsiteUrl"),
+        ({"offsite_region": "us-east-1"}, "the bucket refuses a request", "Check offsiteRegion"),
+    ],
+)
+def test_wrong_setting_is_named_and_begins_nothing(start, mistake, reason, detail, monkeypatch):
+    backup = start(**mistake)
+
+    problem = wait_for_problem(backup, reason)
+
+    assert detail in problem
+    assert metric(backup, "backup_offsite_problem").labels == {"reason": reason}
+    with pytest.raises(SnapshotError, match=reason):
+        backup.overview()
+    monkeypatch.setattr(offsite, "PATIENCE", 0)
+    assert backup.overview()["offsite"]["problem"] == problem
+    assert_no_epoch_begins_empty(backup)
+
+
+def test_volume_is_filled_when_bucket_is_back(running, start, garage):
+    running.backup.close()
+    garage.stop()
+    backup = start()
+    assert "Connection refused" in wait_for_problem(backup, "the bucket does not answer")
+    assert_no_epoch_begins_empty(backup)
+
+    garage.start()
+
+    wait_until_filled(backup)
+    assert running.totals_in(backup) == {"invoices": 1, "orders": 1}
+
+
+@pytest.mark.parametrize("backlog_bytes", [backlog.MAX_BYTES, 1], ids=["short absence", "long absence"])
+def test_backup_catches_up_when_bucket_is_back(running, start, garage, monkeypatch, backlog_bytes, caplog):
+    garage.stop()
+    with monkeypatch.context() as patch:
+        patch.setattr(backlog, "MAX_BYTES", backlog_bytes)
+        revision = running.write(orders=2)
+        wait_until(lambda: running.backup.overview()["log"]["complete_to"] >= revision, "the journal has it")
+    wait_for_problem(running.backup, "the bucket does not answer")
+    running.write(invoices=2)
+    garage.start()
+    wait_until_copied(running.backup)
+    wait_until(lambda: bucket_of(running.backup)["problem"] is None, "the problem ends")
+    running.backup.close()
+
+    backup = start()
+    wait_until_filled(backup)
+
+    assert running.totals_in(backup) == {"invoices": 2, "orders": 2}
+    assert "lacks the revisions" not in caplog.text
+
+
+def test_full_bucket_is_reported_with_growing_age(running, garage):
+    garage.run("bucket", "set-quotas", BUCKET, "--max-objects=1")
+    running.write(invoices=2)
+
+    wait_for_problem(running.backup, "the bucket is full")
+
+    wait_until(lambda: metric(running.backup, "backup_offsite_age_seconds").value > 1, "the age grows")
+    assert metric(running.backup, "backup_offsite_problem").labels == {"reason": "the bucket is full"}
+
+
+def test_hanging_bucket_delays_no_local_backup(cluster, start):
+    with socket.create_server(("127.0.0.1", 0)) as server, closing(EtcdClient(cluster.endpoints)) as etcd:
+        server.settimeout(60)
+        backup = start(cluster.endpoints, offsite_endpoint=f"http://127.0.0.1:{server.getsockname()[1]}")
+        with server.accept()[0]:  # backup's request gets no answer
+            revision = etcd.transact(TxnRequest(success=[put(keys.total_key("hanging"), b"1")])).header.revision
+            wait_until(lambda: backup.overview()["log"]["complete_to"] >= revision, "the journal has it")
+            assert backup.take_snapshot("request").revision >= revision
+            assert (bucket_of(backup)["age"], bucket_of(backup)["problem"]) == (None, None)  # it still waits
+
+
+def test_other_stack_neither_continues_nor_writes(running, start, objects):
+    running.backup.close()
+    before = objects.list().collect()
+
+    waiting, counting = (start(etcd, offsite_owner="numbers/staging") for etcd in ((), running.endpoints))
+
+    for backup in (waiting, counting):
+        assert "offsiteFormerOwner numbers/prod" in wait_for_problem(backup, "another stack owns the bucket")
+    assert_no_epoch_begins_empty(waiting)
+    revision = running.write(invoices=2)
+    wait_until(lambda: counting.overview()["log"]["complete_to"] >= revision, "the journal has it")
+    counting._offsite._upload_journal()
+    assert objects.list().collect() == before
+
+
+def test_takeover_continues_and_stops_former_owner(running, start):
+    takeover = {"offsite_owner": "numbers/new", "offsite_former_owner": "numbers/prod"}
+    backup = start(**takeover)
+    wait_until_filled(backup)
+    assert running.totals_in(backup) == {"invoices": 1, "orders": 1}
+
+    wait_until_copied(start(running.endpoints, **takeover))
+
+    assert "has the count of numbers/new" in wait_for_problem(running.backup, "another stack owns the bucket")
+
+
+def test_later_epoch_in_bucket_is_reported(running, objects):
+    name = names(objects, "snapshots")[-1]
+    objects.copy(name, f"snapshots/E000009-R{1:020}-C{1:016x}-20300101T000000Z-00/numbers/prod.db")
+
+    assert "its epoch 9" in wait_for_problem(running.backup, "another deployment is counting")
+
+    before = objects.list().collect()
+    revision = running.write(invoices=2)
+    wait_until(lambda: running.backup.overview()["log"]["complete_to"] >= revision, "the journal has it")
+    running.backup._offsite._upload_journal()
+    assert objects.list().collect() == before
+    assert bucket_of(running.backup)["last_epoch"] == 9
