@@ -8,8 +8,8 @@ It is compared with:
 - PostgreSQL and Redis, each behind the same Falcon app
 - the counter as `make run` starts it, outside of the cluster: the difference is the cost of pods and TLS
 
-Only the counter in the cluster uses TLS, as always. When the cluster is gone, the costs of tokens and of a neighbor
-that repeats old keys are measured.
+Only the counter in the cluster uses TLS, as always. When the cluster is gone, the costs of tokens, of a bucket and of a
+neighbor that repeats old keys are measured.
 
 Then the program that keeps each count is killed under load, and the values that clients received are checked. At last,
 connections, replicas, members, counters and keys grow, one after the other.
@@ -29,6 +29,7 @@ from statistics import median
 from bench import baselines, picture
 from bench.growth import measure_growth
 from bench.load import REQUEST_TIMEOUT, run_load
+from bench.offsite import measure_offsite
 from bench.old_keys import measure_old_keys
 from bench.tokens import measure_tokens
 from chaos import processes
@@ -105,6 +106,7 @@ def _run(rounds: int, seconds: int, file: Path) -> None:
     picture.draw({one.name: {c: median(rates[one, c]) for c in CONNECTIONS} for one in TARGETS}, curves, file)
     print(f"\nThe picture: {file}")
     print(f"With tokens, the counter is {measure_tokens(seconds):.2f} times as fast as without.")
+    print(f"With a bucket, the counter is {measure_offsite(seconds):.2f} times as fast as without.")
     share, errors = measure_old_keys(seconds)
     print(f"Beside old keys, a client counts {share:.2f} times as fast as beside new ones, with {errors} errors.")
     if not killed[COUNTER].startswith("exact"):

@@ -12,6 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from chaos.system import System
+from cli.run.folder import first_port, member_ports
 from local import docker_images
 from local.cluster.images import dockerfile_image
 from ops.stack_config import PROJECT_FOLDER
@@ -53,15 +54,18 @@ def deploy(system: System) -> None:
 
 
 @contextmanager
-def standalone_counter(port: int, clients: str = "") -> Iterator[None]:
-    """Run the counter on this machine, as `make run` does. With `clients`, which is JSON, it requires tokens."""
+def standalone_counter(port: int, clients: str = "") -> Iterator[str]:
+    """Run the counter on this machine, as `make run` does. With `clients`, which is JSON, it requires tokens.
+
+    Yields the URLs of its members, separated by commas.
+    """
     with tempfile.TemporaryDirectory() as data:
         command = [sys.executable, "-m", "ops.run", f"--port={port}", f"--data={data}"]
         environment = {**os.environ, "PYTHONPATH": f"app{os.pathsep}.", "COUNTER_CLIENTS": clients}
         program = subprocess.Popen(command, cwd=PROJECT_FOLDER, env=environment, stdout=subprocess.DEVNULL)
         try:
             wait_for("the counter without a cluster", lambda: answers_ok(f"http://{LOCALHOST}:{port}/healthz"))
-            yield
+            yield ",".join(f"http://{LOCALHOST}:{one}" for one in member_ports(first_port(Path(data), port)))
         finally:
             program.terminate()
             program.wait()

@@ -47,6 +47,11 @@ def first_port(folder: Path, clients_port: int) -> int:
     return first
 
 
+def member_ports(first: int) -> range:
+    """Return the members' ports for clients. The replicas' ports follow."""
+    return range(first, first + 3 * MEMBER_COUNT, 3)
+
+
 @contextmanager
 def ports_reserved(folder: Path, first: int) -> Iterator[None]:
     """Keep other runs from these ports while the block runs. Raises CommandError if they are in use.

@@ -14,7 +14,15 @@ from functools import partial
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 
-from cli.run.folder import MEMBER_COUNT, PORT_COUNT, first_port, ports_reserved, require_compatible_etcd, require_room
+from cli.run.folder import (
+    MEMBER_COUNT,
+    PORT_COUNT,
+    first_port,
+    member_ports,
+    ports_reserved,
+    require_compatible_etcd,
+    require_room,
+)
 from cli.run.program import Program, supervised
 from etcd.endpoints import Endpoint
 from etcd.errors import EtcdUnavailableError
@@ -67,14 +75,13 @@ async def _serve_until_signal(listener: socket.socket, folder: Path, etcd: str, 
     is_nohup = signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
     for number in (signal.SIGINT, signal.SIGTERM, *([] if is_nohup else [signal.SIGHUP])):
         asyncio.get_running_loop().add_signal_handler(number, lambda: task.cancelling() or task.cancel())
-    first_replica_port = first + 3 * MEMBER_COUNT
-    member_ports = range(first, first_replica_port, 3)
-    replica_ports = range(first_replica_port, first + PORT_COUNT, 3)
-    members = [_member(number, member_ports, folder, etcd) for number in range(MEMBER_COUNT)]
-    replicas = [_replica(number, port, member_ports, folder, listener) for number, port in enumerate(replica_ports)]
+    etcd_ports = member_ports(first)
+    replica_ports = range(etcd_ports.stop, first + PORT_COUNT, 3)
+    members = [_member(number, etcd_ports, folder, etcd) for number in range(MEMBER_COUNT)]
+    replicas = [_replica(number, port, etcd_ports, folder, listener) for number, port in enumerate(replica_ports)]
     # Replicas end first, because they still need etcd while they end.
     async with supervised(members):
-        await _wait_until(lambda: _ensure_epoch(member_ports[0]), "etcd", folder)
+        await _wait_until(lambda: _ensure_epoch(etcd_ports[0]), "etcd", folder)
         async with supervised(replicas):
             for port in replica_ports:
                 await _wait_until(partial(answers_ok, f"http://{LOCALHOST}:{port + 2}/healthz"), "the counter", folder)

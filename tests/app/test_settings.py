@@ -38,6 +38,9 @@ def test_unset_variables_have_defaults():
         "snapshots_dir": Path("/snapshots"),
         "scratch_dir": Path("/scratch"),
         "snapshot_interval": 300,
+        "offsite_region": "us-east-1",
+        **{f"offsite_{name}": "" for name in ("url", "endpoint", "owner", "former_owner")},
+        **{f"offsite_{name}": "" for name in ("access_key_id", "secret_access_key")},
     }
     assert asdict(parse_environment(controller.Settings, CONTROLLER)) == common | {
         "namespace": "default",
@@ -65,6 +68,9 @@ def test_certificate_enables_tls(identities):
         (backup.Settings, BACKUP, "SNAPSHOTS_DIR", "snapshots"),
         (backup.Settings, BACKUP, "SNAPSHOT_INTERVAL", "5m"),
         (backup.Settings, BACKUP, "SNAPSHOT_INTERVAL", "86401"),
+        (backup.Settings, BACKUP, "OFFSITE_URL", "https://numbers/prod"),
+        (backup.Settings, BACKUP, "OFFSITE_ENDPOINT", "http://garage:99999"),
+        (backup.Settings, BACKUP, "OFFSITE_OWNER", "prod"),
         (controller.Settings, CONTROLLER, "BACKUP_URL", "etcd-backup:8080"),
         *(
             (counter.Settings, COUNTER, "ETCD_ENDPOINTS", value)
@@ -81,3 +87,11 @@ def test_certificate_enables_tls(identities):
 def test_error_names_variable_value_and_rule(settings, valid, variable, value):
     with pytest.raises(SettingsError, match=f"{variable}='{value}' .*, but must be "):
         parse_environment(settings, valid | {variable: value})
+
+
+@pytest.mark.parametrize("secret", ["", " ", "hidden\nvalue"])
+def test_bucket_requires_keys_and_errors_hide_them(secret):
+    bucket = {"OFFSITE_URL": "s3://numbers", "OFFSITE_OWNER": "a/b", "OFFSITE_ACCESS_KEY_ID": "id"}
+    with pytest.raises(SettingsError, match="OFFSITE_SECRET_ACCESS_KEY is not set or invalid") as raised:
+        parse_environment(backup.Settings, BACKUP | bucket | {"OFFSITE_SECRET_ACCESS_KEY": secret})
+    assert "hidden" not in str(raised.value)

@@ -83,7 +83,7 @@ def test_concurrent_overviews_read_journal_once(tmp_path, monkeypatch):
     reads = Mock(side_effect=lambda *_: time.sleep(0.1) or [])
     monkeypatch.setattr(journal_files, "_cluster_files", reads)
     snapshots = Mock(usable={}, unusable={}, newest=lambda: Mock(epoch=1, cluster=7, revision=2))
-    overview = Overview(snapshots, Journal(tmp_path), Mock(last_complete=None), Mock())
+    overview = Overview(snapshots, Journal(tmp_path), Mock(last_complete=None), Mock(), None)
     with ThreadPoolExecutor() as pool:
         assert [one["end"] for one in pool.map(lambda _: overview.describe_all(), range(2))] == [(1, 2)] * 2
     reads.assert_called_once()
