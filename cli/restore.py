@@ -1,13 +1,14 @@
 """`restore`: have the controller begin a new epoch with the data of a snapshot or a file, or without any."""
 
 import sys
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 from backup import commands
-from backup.commands import Call
-from cli.deployed import cluster_record, replicas
+from backup.commands import Call, Snapshot
+from cli.deployed import cluster_record, losses, replicas, totals
 from cli.deployed.backup import backup_client
+from cli.deployed.totals import Totals
 from cli.deployment import Deployment
 from controller.record import ManualRequest, Wish
 from tools import confirmation
@@ -20,6 +21,10 @@ LATEST = "latest"
 # After a restore, the count goes back to the restored one, or continues from the one that the replicas remember.
 BACK = "back"
 CONTINUE = "continue"
+_EFFECTS = {
+    BACK: "The counters go back, and what was counted since then is lost.",
+    CONTINUE: "The counters continue with what the replicas remember.",
+}
 
 
 @dataclass(frozen=True)
@@ -54,10 +59,7 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
             f"`{cluster_record.command_for(deployment, open_request)}` is still under way: run it again to wait for it"
         )
     if source_count:
-        chosen, count = _chosen_request(choice, backup_client(kube, namespace))
-        request = cluster_record.write_request(
-            kube, namespace, _confirmed_request(deployment, chosen, count, choice, yes)
-        )
+        request = cluster_record.write_request(kube, namespace, _confirmed_request(deployment, choice, yes))
     elif request is None or request.wish is Wish.REPLACE:
         raise CommandError(f"no restore is under way: {hint}")
     else:
@@ -71,60 +73,87 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
         raise CommandError(
             f"interrupted, but the restore goes on; `{deployment.command('restore')}` alone waits for it"
         ) from None
-    print(f"restored: epoch {cluster_record.read(kube, namespace).epoch}, count {replicas.count(kube, namespace)}")
+    print(f"restored: epoch {cluster_record.read(kube, namespace).epoch}, {_describe_count(deployment)}")
 
 
-def _chosen_request(choice: Choice, backup: Call) -> tuple[ManualRequest, int | None]:
-    """Return the chosen request, and the count that it can go back to, or None if the count always continues."""
-    if choice.empty:
-        return ManualRequest("", Wish.EMPTY), 0
+def _describe_count(deployment: Deployment) -> str:
+    current = totals.read(deployment.kube, deployment.namespace, limit=1)
+    count = f"count {current.of('')}"
+    named_counters = current.named_counters if current.is_known else "unknown"
+    return f"{count}, named counters {named_counters}" if named_counters else count
+
+
+def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> ManualRequest:
+    """Return the chosen request, once the user has confirmed it. Raises CommandError if the user declines."""
     if choice.snapshot == LATEST:
         # Don't call backup, which may be down: a member may have the newest data.
-        return ManualRequest("", Wish.CONTINUE), None
+        _confirm_latest(deployment, choice, yes)
+        return ManualRequest("", Wish.CONTINUE)
+    snapshot = None if choice.empty else _chosen_snapshot(choice, backup_client(deployment.kube, deployment.namespace))
+    is_back = _confirmed_answer(deployment, snapshot, choice, yes) == BACK
+    if snapshot is None:
+        return ManualRequest("", Wish.EMPTY, back=is_back)
+    return ManualRequest("", Wish.SNAPSHOT, snapshot["name"], back=is_back)
+
+
+def _chosen_snapshot(choice: Choice, backup: Call) -> Snapshot:
+    """Return the snapshot with the chosen name, or make one of the chosen file."""
     if choice.file:
         steps = Steps(["file sent to backup, and verified"])
         with steps.shown(), steps.step("file sent to backup, and verified"), choice.file.open("rb") as file:
-            snapshot = commands.upload(backup, file)
-        return ManualRequest("", Wish.SNAPSHOT, snapshot["name"]), snapshot["count"]
-    counts = {snapshot["name"]: snapshot["count"] for snapshot in commands.overview(backup)["snapshots"]}
-    if choice.snapshot not in counts:
-        raise CommandError(f"SNAPSHOT={choice.snapshot}: no such snapshot; there are {', '.join([LATEST, *counts])}")
-    return ManualRequest("", Wish.SNAPSHOT, choice.snapshot), counts[choice.snapshot]
+            return commands.upload(backup, file)
+    snapshots: dict[str, Snapshot] = {each["name"]: each for each in commands.overview(backup)["snapshots"]}
+    if choice.snapshot not in snapshots:
+        raise CommandError(f"SNAPSHOT={choice.snapshot}: no such snapshot; there are {', '.join([LATEST, *snapshots])}")
+    return snapshots[choice.snapshot]
 
 
-def _confirmed_request(
-    deployment: Deployment, request: ManualRequest, count: int | None, choice: Choice, yes: bool
-) -> ManualRequest:
-    """Ask the user to confirm the request. Return it with the user's choice whether the count goes back.
-
-    Raises CommandError if the user declines.
-    """
+def _confirm_latest(deployment: Deployment, choice: Choice, yes: bool) -> None:
     option = deployment.option
-    current_count = replicas.count(deployment.kube, deployment.namespace)
-    shown_count = "not known" if current_count is None else current_count
-    sentence = f"The count in {deployment.location} is {shown_count} now."
-    if count is None:
-        if choice.count == BACK:
-            raise CommandError(
-                f"{option('count', BACK)}: with {option('snapshot', LATEST)} the count always continues; name another "
-                "snapshot"
-            )
-        effect = "A new epoch of etcd begins with the newest data of backup and members, and the count continues."
-        confirm(f"{sentence} {effect}", yes, option("yes"))
-        return request
-    effects = {
-        BACK: f"It goes back to {count}, and what was counted since then is lost.",
-        CONTINUE: "The counter's replicas continue with what they remember.",
-    }
+    if choice.count == BACK:
+        raise CommandError(
+            f"{option('count', BACK)}: with {option('snapshot', LATEST)} the count always continues; name another "
+            "snapshot"
+        )
+    if not yes:
+        confirm(
+            f"A new epoch of etcd begins in {deployment.location} with the newest data of backup and members, and the "
+            f"count continues.\n{losses.describe_current(deployment)}",
+            yes,
+            option("yes"),
+        )
+
+
+def _confirmed_answer(deployment: Deployment, snapshot: Snapshot | None, choice: Choice, yes: bool) -> str:
+    """Show which counters are ahead of the snapshot, or of empty data, and ask. Return BACK or CONTINUE."""
+    option = deployment.option
     answer = choice.count or (BACK if yes else "")
-    if answer:
-        confirm(f"{sentence} {effects[answer]}", yes, option("yes"))
-    else:
-        answer = confirmation.prompt(
-            " ".join([sentence, *(f"{name}: {effect}" for name, effect in effects.items())]),
+    if yes and answer == CONTINUE:
+        return answer
+    restored = Totals({}) if snapshot is None else _totals_in(deployment, snapshot)
+    source = "the file" if choice.file else "empty data" if choice.empty else "the snapshot"
+    current = totals.read(deployment.kube, deployment.namespace)
+    difference = losses.describe_difference(current, restored, deployment.location, source)
+    if not answer:
+        return confirmation.prompt(
+            "\n".join([difference, *(f"{name}: {effect}" for name, effect in _EFFECTS.items())]),
             f"Which? [{BACK}/{CONTINUE}/N]",
-            [*effects],
+            [*_EFFECTS],
             f"To answer without being asked: {option('count', BACK)} or {option('count', CONTINUE)}, "
             f"and {option('yes')}",
         )
-    return replace(request, back=answer == BACK)
+    text = f"{difference}\n{_EFFECTS[answer]}"
+    if yes:
+        print(text, file=sys.stderr)  # whoever has restored the wrong data needs these totals
+    confirm(text, yes, option("yes"))
+    return answer
+
+
+def _totals_in(deployment: Deployment, snapshot: Snapshot) -> Totals:
+    """Return a snapshot's totals. If backup can't tell them, return the count that the snapshot's description has."""
+    try:
+        return Totals(commands.totals_in(backup_client(deployment.kube, deployment.namespace), snapshot["name"]))
+    except CommandError as error:
+        reason = error if "named_counters" in snapshot else "it is of an earlier release"
+        problem = f"Backup does not tell the totals of the named counters to restore: {reason}."
+        return Totals({"": snapshot["count"]}, is_known=False, problem=problem)

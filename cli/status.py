@@ -1,25 +1,42 @@
-"""`status`: print the system's state in six lines, after the problems of its live page and of its pods."""
+"""`status`: print the system's state in a few lines, after the problems of its live page and of its pods."""
 
 import json
 from collections.abc import Iterator
 from typing import Any
 
+from backup.commands import describe_bucket
 from cli import lost_nodes, placement
-from cli.deployed import replicas, rollouts
+from cli.deployed import replicas, rollouts, totals
+from cli.deployed.losses import format_total
+from cli.deployed.totals import Totals
 from cli.deployment import Deployment
 from tools.errors import CommandError
 
+# The named counters whose totals are shown. They share one line.
+_MAX_LISTED = 3
 
-def status_lines(status: dict[str, Any]) -> Iterator[str]:
-    """Yield lines that describe a replica's answer to `/status`. docs/monitoring.md explains its fields."""
+
+def status_lines(status: dict[str, Any], stored: Totals) -> Iterator[str]:
+    """Yield lines that describe a replica's `/status` (see docs/monitoring.md), and etcd's first totals."""
     count = "not known" if status["count"] is None else f"{status['count']:,}"
     rate = f", {status['rates'][-1][1]:,.0f} a second across all counters" if status["rates"] else ""
     yield "\n".join(status["troubles"]) or "All is well"
     yield f"Count     {count}{rate}, count epoch {status['epoch'] or 'not known'}"
+    if stored.named_counters or stored.problem:
+        yield f"Counters  {stored.problem or _describe_named(stored)}"
     yield f"Replicas  {', '.join(_describe_replica(replica) for replica in status['replicas'])}"
     yield f"Members   {', '.join(_describe_member(member) for member in status['members'])}"
     yield f"Backup    {_describe_backup(status['backup'])}"
+    if offsite := (status["backup"] or {}).get("offsite"):
+        yield f"Bucket    {describe_bucket(offsite)}"
     yield f"Release   {status.get('release', 'before 1.0.0')}"
+
+
+def _describe_named(stored: Totals) -> str:
+    names = [name for name in stored.by_name if name][:_MAX_LISTED]
+    listed = "; ".join(f"{name} {format_total(stored.of(name))}" for name in names)
+    more = stored.named_counters - len(names)
+    return f"{listed}; and {more:,} more" if more else listed
 
 
 def _describe_replica(replica: dict[str, Any]) -> str:
@@ -53,5 +70,18 @@ def print_status(deployment: Deployment, output_format: str = "table") -> int:
     except CommandError as error:
         raise CommandError("\n".join([str(error), *problems])) from error
     status["troubles"] += problems
-    print(json.dumps(status) if output_format == "json" else "\n".join(status_lines(status)))
+    stored = _first_totals(deployment, status)
+    status["named_counters"] = stored.named_counters if stored.is_known else None
+    print(json.dumps(status) if output_format == "json" else "\n".join(status_lines(status, stored)))
     return 1 if status["troubles"] else 0
+
+
+def _first_totals(deployment: Deployment, status: dict[str, Any]) -> Totals:
+    """Return the first totals. Only the leader is asked, because a member that is lost would delay the answer."""
+    leader = next((member["name"] for member in status["members"] if member.get("leads")), None)
+    if leader is None:
+        return Totals({}, is_known=False, problem="not known")
+    try:  # the first total may be that of the counter without a name
+        return totals.read_stored(deployment.kube, deployment.namespace, limit=_MAX_LISTED + 1, member=leader)
+    except CommandError as error:
+        return Totals({}, is_known=False, problem=f"not known: {error}")

@@ -5,7 +5,8 @@ import contextlib
 import sys
 from dataclasses import replace
 
-from cli.deployed import backup, cluster_record, replicas, rollouts
+from backup.commands import describe_bucket
+from cli.deployed import backup, cluster_record, losses, replicas, rollouts
 from ha_counter.objects import members_config, namespace_object, selector_of
 from local.cluster import binaries, cluster, control_plane
 from local.layout import Layout, find_layout
@@ -25,6 +26,8 @@ FIRST_TIME = (
     "cores. With Docker and kind, `make up STACK=kind` does without. `make run` shows the counter within two minutes, "
     "without Kubernetes."
 )
+
+_UNKNOWN_COPY = "It is unknown whether the bucket has the newest count."
 
 
 def up(arguments: argparse.Namespace) -> None:
@@ -130,7 +133,7 @@ def _stop_if_unused(layout: Layout, target: Target) -> None:
 def destroy(arguments: argparse.Namespace) -> None:
     """Delete the deployment, its namespaces and its volumes. Delete a local cluster, too, unless others use it.
 
-    A namespace that others created or changed stays, but without the volumes.
+    A namespace that others created or changed stays, but without the volumes. A bucket stays as it is.
     """
     target = target_of(arguments, deletes=True)
     if target.layout is None:
@@ -141,6 +144,24 @@ def destroy(arguments: argparse.Namespace) -> None:
         _print_cluster_stays(target.layout, others)
     else:
         _destroy_local_cluster(arguments, target, target.layout)
+    if target.config["offsiteUrl"]:
+        print(_bucket_stays(target))
+
+
+def _bucket_stays(target: Target) -> str:
+    url = target.config["offsiteUrl"]
+    return (
+        f"The bucket{'' if url == ENCRYPTED else f' {url}'} stays as it is. The next `make up` of this stack continues "
+        "the count from it."
+    )
+
+
+def _describe_copy(target: Target) -> str:
+    """Return how new the copy in the bucket is, because users rely on it when they delete all else."""
+    with contextlib.suppress(CommandError):
+        if offsite := (replicas.status(target.kube, target.namespace)["backup"] or {}).get("offsite"):
+            return f"Bucket: {describe_bucket(offsite)}"
+    return _UNKNOWN_COPY
 
 
 def _destroy_local_cluster(arguments: argparse.Namespace, target: Target, layout: Layout) -> None:
@@ -152,16 +173,21 @@ def _destroy_local_cluster(arguments: argparse.Namespace, target: Target, layout
     _confirm_deletion(
         f"This deletes stack {arguments.stack} and the local cluster {layout.name} with its volumes, and so the count "
         "and the snapshots there.",
-        replicas.count(target.kube, target.namespace) if is_running else None,
-        arguments.yes,
+        target,
+        is_running=is_running,
+        yes=arguments.yes,
     )
     engine.delete_state()
     cluster.destroy(layout)
 
 
-def _confirm_deletion(consequence: str, count: int | None, yes: bool) -> None:
-    """Print what is deleted, and the count. Ask the user, unless `yes`. Raises CommandError if the answer is no."""
-    text = f"{consequence} " + ("The count can't be read." if count is None else f"The count is {count:,} now.")
+def _confirm_deletion(consequence: str, target: Target, *, is_running: bool, yes: bool) -> None:
+    """Print what is deleted, with the counters. Ask the user, unless `yes`. Raises CommandError if the answer is no."""
+    counters = losses.describe_current(target) if is_running else "The cluster is stopped, so the totals can't be read."
+    lines = [consequence, counters]
+    if target.config["offsiteUrl"]:
+        lines += [_bucket_stays(target), _describe_copy(target) if is_running else _UNKNOWN_COPY]
+    text = "\n".join(lines)
     if yes:
         print(text, flush=True)
     confirm(text, yes)
@@ -203,8 +229,9 @@ def _destroy_deployment(arguments: argparse.Namespace, target: Target) -> None:
     _confirm_deletion(
         f"This deletes stack {arguments.stack} from context {context}: {' and '.join(parts)}, and so the count and its "
         "snapshots.",
-        replicas.count(kube, target.namespace),
-        arguments.yes,
+        target,
+        is_running=True,
+        yes=arguments.yes,
     )
     engine.down()
     engine.delete_state()

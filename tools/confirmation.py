@@ -17,10 +17,11 @@ def prompt(consequences: str, question: str, answers: Sequence[str], hint: str) 
 
     Without a terminal nobody can answer, so this raises CommandError with `hint`.
     """
+    consequences += "\n" if "\n" in consequences else " "
     if not sys.stdin.isatty():
-        raise CommandError(f"{consequences} {hint}")
+        raise CommandError(f"{consequences}{hint}")
     try:
-        answer = input(f"{consequences} {question} ").strip().lower()
+        answer = input(f"{consequences}{question} ").strip().lower()
     except EOFError:  # Ctrl-D, which leaves the cursor in the same line
         print()
         answer = ""

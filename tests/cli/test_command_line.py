@@ -76,12 +76,13 @@ def test_unconfirmed_or_unclear_command_changes_nothing(kube, words, message):
     assert kube.manual_requests == []
 
 
-@pytest.mark.usefixtures("kube")
-def test_status_is_printed_as_json(monkeypatch):
-    monkeypatch.setattr("cli.deployed.replicas.status", lambda *_: {"count": 12, "troubles": ["etcd-1 is down"]})
+def test_status_is_printed_as_json(kube, monkeypatch):
+    kube.totals = dict.fromkeys(["", *"abcde"], 12)
+    status = {"count": 12, "troubles": ["etcd-1 is down"], "members": [{"name": "etcd-0", "leads": True}]}
+    monkeypatch.setattr("cli.deployed.replicas.status", lambda *_: dict(status))
     monkeypatch.setattr("cli.placement.problems", lambda _: [])
     monkeypatch.setattr("cli.deployed.rollouts.problems", lambda *_: [])
 
     result = ha_counter("status", "--output=JSON")
 
-    assert (result.exit_code, json.loads(result.stdout)) == (1, {"count": 12, "troubles": ["etcd-1 is down"]})
+    assert (result.exit_code, json.loads(result.stdout)) == (1, {**status, "named_counters": 5})

@@ -96,6 +96,12 @@ def test_deleted_counter_is_restored_from_an_export(ha_counter, system):
     assert "its total was 7" in ha_counter("delete", "invoices-201", "--yes")
     assert totals() == {"invoices-2019": 1200}
 
+    increment("invoices-2019", 40)
+    assert re.search(r"(?m)^Counters  \S+ [\d,]+", ha_counter("status"))
+    for source in ([name], ["--file", "orders.db"]):
+        question = ha_counter("restore", *source, "--count", "back", exit_code=1)
+        assert re.search(r"(?m)^  invoices-2019 +1,240 now, +1,200 there$", question)
+
     assert ha_counter("restore", "--file", "orders.db", "--count", "back", "--yes").startswith("restored: ")
     assert totals() == {"invoices-201": 7, "invoices-2019": 1200}
     system.wait_until_healthy()

@@ -7,16 +7,20 @@ from contextlib import closing
 
 import pytest
 from aetcd.rpc import TxnRequest
+from click.testing import CliRunner
 from falcon.testing import TestClient
 
 from backup.api import create_app
 from backup.problems import SnapshotError
+from cli.__main__ import main
 from etcd import keys
 from etcd.client import EtcdClient
 from etcd.errors import EtcdUnavailableError
 from etcd.operations import put
-from member.standalone_etcd import DataOperationError
+from member.standalone_etcd import DataOperationError, run
 from service import files
+from tests.app.fake_http_server import FakeHttpServer, json_answer
+from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment, serve_backup
 from tests.members.cluster import wait_until
 
 
@@ -194,3 +198,33 @@ def test_snapshot_of_earlier_release_has_totals_without_etcd(start_cluster, star
     wait_until(second._is_loaded.is_set, "backup has read the volume")
     snapshot = second.find_snapshot("latest")
     assert (snapshot.named_counters, second.totals_in(snapshot)) == (None, {"credit-notes": 311, "": 1})
+
+
+def test_restore_names_the_counters_that_go_back(start_cluster, start_backup, monkeypatch):
+    endpoints = start_cluster().endpoints
+    customers = [f"customer-{number:05}" for number in range(30_000)]
+    put_totals(endpoints, dict.fromkeys(customers, 2) | {"credit-notes": 311})
+    backup = start_backup(endpoints)
+    wait_for_count(0, backup)
+    snapshot = backup.take_snapshot("request")
+    put_totals(endpoints, dict.fromkeys(customers[-1009:], 3) | {"credit-notes": 351, "added": 5})
+    kube, address = FakeDeployment(), f"--endpoints={endpoints[0].host}:{endpoints[0].port}"
+    kube.execute = lambda _namespace, _pod, command: run([*command, address])
+    kube.add_pod("etcd", local_port=0)
+    kube.add_pod("etcd-backup", serve_backup(backup))
+    monkeypatch.setattr("cli.deployment.Kube", lambda *_: kube)
+
+    with FakeHttpServer({"GET /fetch": json_answer({"value": 0})}) as replica:
+        kube.add_pod("counter", replica.port)
+        words = ["restore", snapshot.name, "--count=back", "--yes", "--context=prod", f"--namespace={NAMESPACE}"]
+        result = CliRunner().invoke(main, words, catch_exceptions=False)
+
+    assert result.stderr.splitlines()[:13] == [
+        f"These counters in namespace {NAMESPACE} of context prod are ahead of the snapshot:",
+        "  added             5 now,   0 there",
+        "  credit-notes    351 now, 311 there",
+        *(f"  {name}    3 now,   2 there" for name in customers[-1009:-1001]),
+        "  and 1,001 more",
+        "The counters go back, and what was counted since then is lost.",
+    ]
+    assert result.stdout == "restored: epoch 2, count 0, named counters 30002\n"

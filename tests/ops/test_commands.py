@@ -48,6 +48,15 @@ class Backup:
     def take_snapshot(self, reason):
         return snapshot(f"snapshot-of-{reason}", 12)
 
+    def find_snapshot(self, name):
+        return name
+
+    def totals_in(self, name):
+        return {"": 10, "credit-notes": 311, "invoices": 7}
+
+    def upload(self, parts):
+        return snapshot("snapshot-of-upload", len(b"".join(parts)))
+
     def export(self, name):
         return {"name": "export-1", "sha256": self.sha256, "size": len(CONTENT), "count": 12, "source": name, **NAMED}
 
@@ -56,6 +65,8 @@ class Backup:
 def kube(monkeypatch):
     """Return a deployment whose count is 12."""
     kube = FakeDeployment()
+    kube.totals = {"": 12, "credit-notes": 351, "invoices": 7}
+    kube.add_pod("etcd", local_port=0)
     monkeypatch.setattr("ops.target.Kube", lambda *_: kube)
     monkeypatch.setattr(cluster, "require_linux_root", lambda: None)
     with FakeHttpServer({"GET /fetch": Answer(b'{"value": 12}')}) as counter:
@@ -157,15 +168,16 @@ def test_export_writes_complete_file_or_nothing(run, backup, capsys, tmp_path, m
 def test_restore_is_requested_and_awaited(run, kube, capsys, words, request_):
     assert run("restore", *words, "--yes") == 0
     assert kube.manual_requests == [request_]
-    assert capsys.readouterr().out == "restored: epoch 2, count 12\n"
+    assert capsys.readouterr().out == "restored: epoch 2, count 12, named counters 2\n"
 
 
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        (["--snapshot=latest"], "The count in context kind is 12 now. A new epoch of etcd begins"),
-        (["--snapshot=snapshot-1"], "back: It goes back to 10, and what was counted since then is lost. continue: "),
-        (["--empty", "--count=back"], "The count in context kind is 12 now. It goes back to 0"),
+        (["--snapshot=latest"], "the count continues.\nThese counters are there now:\n  (no name)      12\n  credit"),
+        (["--snapshot=snapshot-1"], "  credit-notes  351 now, 311 there\nback: The counters go back, and what was"),
+        ([f"--file={__file__}", "--count=back"], "ahead of the file:\n  (no name)      12 now,  10 there\n  credit"),
+        (["--empty", "--count=back"], "  invoices        7 now, 0 there\nThe counters go back, and what was counted"),
         (["--snapshot=snapshot-3"], "no such snapshot; there are latest, snapshot-1, snapshot-2"),
         (["--snapshot=latest", "--count=back"], "with SNAPSHOT=latest the count always continues"),
         ([], "say what to restore: SNAPSHOT=latest, SNAPSHOT=NAME, FILE=... or EMPTY=yes"),
@@ -177,6 +189,31 @@ def test_unconfirmed_restore_changes_nothing(run, kube, capsys, monkeypatch, wor
     assert run("restore", *words) == 1
     assert message in capsys.readouterr().err
     assert kube.manual_requests == []
+
+
+@pytest.mark.usefixtures("backup")
+def test_restore_with_yes_prints_what_is_lost(run, capsys):
+    assert run("restore", "--snapshot=snapshot-1", "--yes") == 0
+    assert "  credit-notes  351 now, 311 there\n" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("named", "reason"), [(NAMED, "etcd-backup: out of memory"), ({}, "it is of an earlier release")]
+)
+def test_totals_that_backup_withholds_are_unknown(run, backup, monkeypatch, named, reason):
+    monkeypatch.setitem(globals(), "NAMED", named)
+    backup.totals_in = Mock(side_effect=SnapshotError("out of memory"))
+    questions = answer_questions(monkeypatch, "n")
+    assert run("restore", "--snapshot=snapshot-1", "--count=back") == 1
+    assert questions[0].splitlines() == [
+        "These counters in context kind may be ahead of the snapshot:",
+        "  (no name)      12 now,      10 there",
+        "  credit-notes  351 now, unknown there",
+        "  invoices        7 now, unknown there",
+        f"Backup does not tell the totals of the named counters to restore: {reason}.",
+        "The counters go back, and what was counted since then is lost.",
+        "Go on? [y/N] ",
+    ]
 
 
 def test_restore_asks_whether_the_count_goes_back(run, kube, monkeypatch):

@@ -6,6 +6,7 @@ import pytest
 
 from cli import move_member, status
 from cli.deployed import cluster_record
+from cli.deployed.totals import Totals
 from ha_counter import placement
 from ha_counter.nodes import HOSTNAME
 from ha_counter.objects import PART_OF, members_config, stateful_set
@@ -81,6 +82,7 @@ def test_status_suggests_move_once_zone_is_back(monkeypatch, capsys, taint, code
     kube = deployed("a1 a2 b1", "a1 a2 b1")
     kube.put(node("c1", zone="c", taint=taint))
     monkeypatch.setattr(status.replicas, "status", lambda *_: {**HEALTHY, "troubles": []})
+    monkeypatch.setattr(status.totals, "read_stored", lambda *_, **__: Totals({}))
     monkeypatch.setattr("ops.target.Kube", lambda *_: kube)
     monkeypatch.setattr(sys, "argv", ["program", "status", "--context=mine"])
 

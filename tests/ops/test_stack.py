@@ -479,8 +479,8 @@ def test_destroy_lists_what_it_deletes_and_asks(command, kube, monkeypatch, caps
     assert command("destroy", "--context=kind") == 1
     assert questions[0].startswith(
         "This deletes stack dev from context kind: the namespace ha-counter and what else is there (ConfigMap "
-        "ha-counter/mine) and the namespace ha-counter-nfs, and so the count and its snapshots. "
-        "The count can't be read."
+        "ha-counter/mine) and the namespace ha-counter-nfs, and so the count and its snapshots.\n"
+        "Neither replicas nor members tell the totals: etcd has no pod"
     )
     assert kube.deleted == []
 
@@ -504,14 +504,43 @@ def test_ambiguous_cluster_is_not_deleted(command, kube, engine, monkeypatch, ca
     assert (kube.deleted, engine) == ([], [])
 
 
-def test_destroy_with_yes_prints_the_count(command, engine, members, capsys):
+def test_destroy_with_yes_prints_the_counters(command, engine, members, capsys):
+    members.totals = {"": 1234, "credit-notes": 351}
+    members.add_pod("etcd", local_port=0)
     with FakeHttpServer({"GET /fetch": lambda: json_answer({"value": 1234})}) as server:
         members.add_pod("counter", server.port)
         assert command("destroy", "--context=kind", "--yes") == 0
 
     output = capsys.readouterr().out
     assert "This deletes stack dev from context kind: " in output
-    assert "The count is 1,234 now.\n" in output
+    assert "These counters are there now:\n  (no name)     1,234\n  credit-notes    351\n" in output
+    assert "bucket" not in output
+
+
+@pytest.mark.parametrize(
+    ("backup_status", "copy"),
+    [
+        (
+            {"offsite": {"url": "s3://numbers/prod", "age": 300, "problem": "the keys are refused"}},
+            "Bucket: s3://numbers/prod, newest copy 300 s old; the keys are refused",
+        ),
+        ({}, "It is unknown whether the bucket has the newest count."),
+    ],
+)
+def test_destroy_says_that_the_bucket_stays(command, engine, members, monkeypatch, capsys, backup_status, copy):
+    load = stack_config.load
+    monkeypatch.setattr(
+        stack_config, "load", lambda stack, overrides: load(stack, {"offsiteUrl": "s3://numbers/prod", **overrides})
+    )
+    questions = answer_questions(monkeypatch, "y")
+    answers = {"GET /fetch": json_answer({"value": 0}), "GET /status": json_answer({"backup": backup_status})}
+    with FakeHttpServer(answers) as server:
+        members.add_pod("counter", server.port)
+        assert command("destroy", "--context=kind") == 0
+
+    stays = "The bucket s3://numbers/prod stays as it is. The next `make up` of this stack continues the count from it."
+    assert questions[0].splitlines()[-3:-1] == [stays, copy]
+    assert capsys.readouterr().out.splitlines()[-1] == stays
 
 
 def with_metadata(item, **metadata):

@@ -3,9 +3,10 @@ import sys
 import pytest
 
 from cli.deployed import replicas
+from cli.deployed.totals import Totals
 from cli.status import status_lines
 from ops import commands
-from tests.tools.in_memory_kube import InMemoryKube
+from tests.cli.deployed.fake_deployment import FakeDeployment
 from tools.errors import CommandError
 
 HEALTHY = {
@@ -29,7 +30,7 @@ HEALTHY = {
 @pytest.mark.parametrize(("troubles", "code"), [([], 0), (["etcd-1 is down: 1 of 2 members vote."], 1)])
 def test_status_is_printed_with_matching_exit_code(troubles, code, monkeypatch, capsys):
     monkeypatch.setattr(replicas, "status", lambda *_: {**HEALTHY, "troubles": [*troubles]})
-    monkeypatch.setattr("ops.target.Kube", lambda *_: InMemoryKube())
+    monkeypatch.setattr("ops.target.Kube", lambda *_: FakeDeployment())
     monkeypatch.setattr(sys, "argv", ["program", "status", "--context=kind"])
     assert commands.main() == code
     assert capsys.readouterr().out.splitlines() == [
@@ -42,6 +43,35 @@ def test_status_is_printed_with_matching_exit_code(troubles, code, monkeypatch, 
     ]
 
 
+@pytest.mark.parametrize(
+    ("totals", "leads", "line"),
+    [
+        ({"credit-notes": 351, "invoices": 1200}, True, "credit-notes 351; invoices 1,200"),
+        (dict.fromkeys(["", *"abcde"], 1), True, "a 1; b 1; c 1; and 2 more"),
+        (dict.fromkeys("abcd", 1), True, "a 1; b 1; c 1; and 1 more"),
+        ("pods/exec is forbidden", True, "not known: pods/exec is forbidden"),
+        ({}, False, "not known"),
+    ],
+)
+def test_status_shows_named_counters(monkeypatch, capsys, totals, leads, line):
+    kube = FakeDeployment()
+    kube.totals = totals
+    members = [{**HEALTHY["members"][0], "leads": leads}]
+    monkeypatch.setattr(replicas, "status", lambda *_: {**HEALTHY, "members": members})
+    monkeypatch.setattr("ops.target.Kube", lambda *_: kube)
+    monkeypatch.setattr(sys, "argv", ["program", "status", "--context=kind"])
+    assert commands.main() == 0
+    assert capsys.readouterr().out.splitlines()[2] == f"Counters  {line}"
+
+
+def test_status_shows_the_bucket():
+    backup = {**HEALTHY["backup"], "offsite": {"url": "s3://numbers", "age": 75.2, "problem": "the keys are refused"}}
+
+    lines = status_lines({**HEALTHY, "backup": backup}, Totals({}))
+
+    assert "Bucket    s3://numbers, newest copy 75 s old; the keys are refused" in lines
+
+
 @pytest.mark.parametrize("answers", [True, False])
 def test_reason_for_unready_pods_is_printed(answers, monkeypatch, capsys):
     def call(*_):
@@ -49,7 +79,7 @@ def test_reason_for_unready_pods_is_printed(answers, monkeypatch, capsys):
             raise CommandError("counter has no pod")
         return {**HEALTHY, "troubles": []}
 
-    kube = InMemoryKube()
+    kube = FakeDeployment()
     metadata = {"namespace": "ha-counter-nfs", "name": "nfs", "uid": "1", "generation": 1}
     spec = {"replicas": 1, "selector": {"matchLabels": {"app.kubernetes.io/name": "nfs"}}}
     labels = {"app.kubernetes.io/part-of": "ha-counter"}
@@ -76,17 +106,17 @@ def test_unknown_values_are_printed_as_unknown():
         "members": [{"name": "etcd-0", "revision": None}, {"name": "etcd-1", "votes": 0, "leads": 0, "revision": 3}],
         "backup": {"snapshot_age": None, "log_lag": None},
     }
-    assert list(status_lines(unknown))[1:] == [
+    assert list(status_lines(unknown, Totals({})))[1:] == [
         "Count     not known, count epoch not known",
         "Replicas  name not known yet",
         "Members   etcd-0 does not answer, etcd-1 catches up",
         "Backup    no verified snapshot is known",
         "Release   1.0.0",
     ]
-    assert "Backup    none" in status_lines({**HEALTHY, "backup": None})
+    assert "Backup    none" in status_lines({**HEALTHY, "backup": None}, Totals({}))
 
 
 def test_replica_without_release_counts_as_old():
     old = {field: value for field, value in HEALTHY.items() if field != "release"}
 
-    assert "Release   before 1.0.0" in status_lines(old)
+    assert "Release   before 1.0.0" in status_lines(old, Totals({}))

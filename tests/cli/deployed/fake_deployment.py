@@ -1,5 +1,7 @@
 """A fake deployment: its record and objects are in memory, and its pods are servers on this machine."""
 
+import base64
+import json
 import threading
 from dataclasses import replace
 
@@ -10,6 +12,7 @@ from controller.record import DONE, Record, RequestProgress, encode_record, pars
 from ha_counter.objects import members_config, namespace_object, stateful_set
 from ha_counter.shared import labels
 from tests.tools.in_memory_kube import InMemoryKube
+from tools.errors import CommandError
 
 NAMESPACE = "ha-counter"
 RECORD = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": NAMESPACE, "name": "etcd-cluster"}}
@@ -19,15 +22,21 @@ def _ours(item):
     return {**item, "metadata": {**item["metadata"], "generation": 1, "labels": labels("etcd", "database")}}
 
 
+def _encode(text):
+    return base64.b64encode(text.encode()).decode()
+
+
 class FakeDeployment(InMemoryKube):
     """A deployment with healthy members, whose controller completes each manual request at once.
 
-    `manual_requests` has these requests, without their IDs.
+    `manual_requests` has these requests, without their IDs. `totals` has etcd's totals by name, or the reason why
+    etcdctl fails.
     """
 
     def __init__(self, size=3):
         super().__init__()
         self.manual_requests = []
+        self.totals = {}
         self.apply(namespace_object(NAMESPACE), "tests")
         self.put(
             {**_ours(members_config(NAMESPACE)), "data": {"endpoints": "https://etcd0:2379", "members": str(size)}}
@@ -52,6 +61,16 @@ class FakeDeployment(InMemoryKube):
         self.record = replace(
             record, epoch=record.epoch + 1, progress=RequestProgress(record.request.id, DONE, record.epoch)
         )
+
+    def execute(self, namespace, pod, command):
+        """Answer as etcdctl does if it is asked for all totals."""
+        if isinstance(self.totals, str):
+            raise CommandError(self.totals)
+        *words, limit, key = command
+        assert (words, key) == (["etcdctl", "--write-out=json", "get", "--prefix"], "n/")
+        listed = sorted(self.totals.items())[: int(limit.removeprefix("--limit=")) or None]
+        pairs = [{"key": _encode(f"n/{name}"), "value": _encode(str(total))} for name, total in listed]
+        return json.dumps({"kvs": pairs, "count": len(self.totals)} if pairs else {})
 
     def add_pod(self, workload, local_port, port=8080, *, number=1, state="running"):
         """Add a pod whose container has this state. Connections to its port reach a port of this machine."""

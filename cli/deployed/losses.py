@@ -1,0 +1,59 @@
+"""The counters that a command would delete or set back, as the question before it names them."""
+
+from collections.abc import Sequence
+
+from cli.deployed import totals
+from cli.deployed.totals import Total, Totals
+from cli.deployment import Deployment
+
+# The counters that a question names. Of the others, it only says how many there are.
+_MAX_LISTED = 10
+
+
+def describe_current(deployment: Deployment) -> str:
+    """Return lines with a deployment's first counters and their totals, and with what can't be read."""
+    current = totals.read(deployment.kube, deployment.namespace, _MAX_LISTED)
+    lines = []
+    if rows := [(name, format_total(current.of(name))) for name in current.by_name if name or current.of(name)]:
+        lines = ["These counters are there now:", *_table(rows, current.omitted)]
+    elif current.is_known:
+        lines = ["There are no counters."]
+    return "\n".join(filter(None, [*lines, current.problem]))
+
+
+def describe_difference(current: Totals, restored: Totals, location: str, source: str) -> str:
+    """Return lines with the counters that are ahead of the restored data, or may be, each with both totals."""
+    rows, behind = [], 0
+    for name in sorted({*current.by_name, *restored.by_name}):
+        now, there = current.of(name), restored.of(name)
+        if isinstance(now, int) and isinstance(there, int) and now <= there:
+            behind += now < there
+        else:
+            rows.append((name, f"{format_total(now)} now,", f"{format_total(there)} there"))
+    problems = [each.problem for each in (current, restored) if each.problem]
+    if rows:
+        lines = [f"These counters in {location} {'may be' if problems else 'are'} ahead of {source}:", *_table(rows)]
+    elif problems:
+        lines = [f"Any counter in {location} may be ahead of {source}."]
+    else:
+        lines = [f"No counter in {location} is ahead of {source} now."]
+    if behind:
+        lines.append(f"Counters that are higher in {source}, and go up: {behind:,}.")
+    return "\n".join([*lines, *problems])
+
+
+def format_name(name: str) -> str:
+    return name or "(no name)"
+
+
+def format_total(total: Total) -> str:
+    return f"{total:,}" if isinstance(total, int) else total
+
+
+def _table(rows: Sequence[tuple[str, ...]], omitted: int = 0) -> list[str]:
+    """Return aligned lines for the first rows, which begin with a counter's name, and one for the number of others."""
+    listed = [(format_name(name), *cells) for name, *cells in rows[:_MAX_LISTED]]
+    name_width, *widths = (max(map(len, column)) for column in zip(*listed, strict=True))
+    lines = [f"  {name:<{name_width}}  {' '.join(map(str.rjust, cells, widths))}" for name, *cells in listed]
+    more = len(rows) - len(listed) + omitted
+    return [*lines, f"  and {more:,} more"] if more else lines

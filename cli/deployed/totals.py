@@ -1,0 +1,84 @@
+"""The counters' totals, as etcdctl reads them in a member's pod. The replicas would require a token to list them."""
+
+import base64
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Any, Literal
+
+from cli.deployed import replicas
+from etcd import keys
+from tools.errors import CommandError
+from tools.kube.kube import Kube
+from tools.kube.pod_http import first_pod
+
+Total = int | Literal["invalid", "unknown"]
+
+
+@dataclass(frozen=True)
+class Totals:
+    """The totals of a deployment or a snapshot, as far as they are known.
+
+    Attributes:
+        by_name: The totals, sorted by their counters' names. A total is None if it is invalid.
+        omitted: The number of further counters, which a limit has left out.
+        is_known: Whether there are no other counters than these.
+        problem: A sentence that says what could not be read, or "".
+    """
+
+    by_name: Mapping[str, int | None]
+    omitted: int = 0
+    is_known: bool = True
+    problem: str = ""
+
+    @property
+    def named_counters(self) -> int:
+        return len(self.by_name.keys() - {""}) + self.omitted
+
+    def of(self, name: str) -> Total:
+        """Return a counter's total. The result is wrong for a counter that a limit has left out."""
+        if name not in self.by_name:
+            return 0 if self.is_known else "unknown"
+        total = self.by_name[name]
+        return "invalid" if total is None else total
+
+
+def read(kube: Kube, namespace: str, limit: int = 0) -> Totals:
+    """Return all that members and replicas can tell of the totals, or of the first `limit` ones."""
+    count = replicas.count(kube, namespace)
+    try:
+        stored = read_stored(kube, namespace, limit=limit)
+    except CommandError as error:
+        if count is None:
+            return Totals({}, is_known=False, problem=f"Neither replicas nor members tell the totals: {error}.")
+        return Totals({"": count}, is_known=False, problem=f"The named counters can't be read: {error}.")
+    if count is None and stored.of("") != "invalid":
+        problem = "The replicas don't answer, and may remember higher totals than etcd has."
+        return replace(stored, is_known=bool(stored.by_name), problem=problem)
+    # Releases without named counters store the count under other keys, so only their replicas can tell it.
+    return replace(stored, by_name={"": count, **stored.by_name}) if count else stored
+
+
+def read_stored(kube: Kube, namespace: str, prefix: str = "", limit: int = 0, member: str = "") -> Totals:
+    """Return etcd's totals whose names begin with the prefix. A limit of 0 is none. Raises CommandError."""
+    answer = etcdctl(kube, namespace, "get", "--prefix", f"--limit={limit}", key_of(prefix), member=member)
+    by_name = totals_in(answer, "kvs")
+    return Totals(by_name, omitted=answer.get("count", 0) - len(by_name))
+
+
+def key_of(name: str) -> str:
+    return keys.TOTAL_PREFIX.decode() + name
+
+
+def etcdctl(kube: Kube, namespace: str, *words: str, member: str = "") -> dict[str, Any]:
+    """Return etcdctl's answer from the pod `member`, or else from a ready member's. Raises CommandError."""
+    member = member or first_pod(kube, namespace, "etcd")["metadata"]["name"]
+    return dict(json.loads(kube.execute(namespace, member, ["etcdctl", "--write-out=json", *words])))
+
+
+def totals_in(answer: Mapping[str, Any], field: str) -> dict[str, int | None]:
+    """Return the totals in a field of etcdctl's answer, by name. A total is None if it is invalid."""
+    return {
+        keys.counter_name(base64.b64decode(pair["key"])): keys.parse_total(base64.b64decode(pair.get("value", "")))
+        for pair in answer.get(field, [])
+    }
