@@ -143,13 +143,10 @@ def describe_count(content: Mapping[str, Any]) -> str:
 
 
 def describe_bucket(offsite: Mapping[str, Any]) -> str:
-    """Return the bucket's URL, the age of the newest copy in it, and its problem if it has one."""
-    age = (
-        "no complete copy since backup started"
-        if offsite["age"] is None
-        else f"newest copy {offsite['age']:,.0f} s old"
-    )
-    return f"{offsite['url']}, {age}" + (f"; {offsite['problem']}" if offsite["problem"] else "")
+    """Return the age of the newest copy in the bucket, and the bucket's URL and problem if `offsite` has them."""
+    age = offsite["age"]
+    copy = "no complete copy since backup started" if age is None else f"newest copy {age:,.0f} s old"
+    return "; ".join(filter(None, (offsite.get("url"), copy, offsite["problem"])))
 
 
 def format_table(snapshots: Sequence[Snapshot]) -> str:

@@ -123,8 +123,8 @@ def test_earlier_releases_named_counters_are_unknown(run, capsys, monkeypatch, t
 @pytest.mark.parametrize(
     ("age", "problem", "line"),
     [
-        (2.4, None, "bucket: s3://numbers/prod, newest copy 2 s old"),
-        (None, "no answer", "bucket: s3://numbers/prod, no complete copy since backup started; no answer"),
+        (2.4, None, "bucket: s3://numbers/prod; newest copy 2 s old"),
+        (None, "no answer", "bucket: s3://numbers/prod; no complete copy since backup started; no answer"),
     ],
 )
 def test_list_describes_the_bucket(run, backup, capsys, age, problem, line):

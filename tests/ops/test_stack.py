@@ -522,7 +522,7 @@ def test_destroy_with_yes_prints_the_counters(command, engine, members, capsys):
     [
         (
             {"offsite": {"url": "s3://numbers/prod", "age": 300, "problem": "the keys are refused"}},
-            "Bucket: s3://numbers/prod, newest copy 300 s old; the keys are refused",
+            "Bucket: s3://numbers/prod; newest copy 300 s old; the keys are refused",
         ),
         ({}, "It is unknown whether the bucket has the newest count."),
     ],

@@ -65,11 +65,11 @@ def test_status_shows_named_counters(monkeypatch, capsys, totals, leads, line):
 
 
 def test_status_shows_the_bucket():
-    backup = {**HEALTHY["backup"], "offsite": {"url": "s3://numbers", "age": 75.2, "problem": "the keys are refused"}}
+    backup = {**HEALTHY["backup"], "offsite": {"age": 75.2, "problem": "the keys are refused"}}
 
     lines = status_lines({**HEALTHY, "backup": backup}, Totals({}))
 
-    assert "Bucket    s3://numbers, newest copy 75 s old; the keys are refused" in lines
+    assert "Bucket    newest copy 75 s old; the keys are refused" in lines
 
 
 @pytest.mark.parametrize("answers", [True, False])
