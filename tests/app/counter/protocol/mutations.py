@@ -1,19 +1,19 @@
 """Mutations of the protocol, each without one of its rules. The model must find what goes wrong then.
 
-Two more rules have tests of their own: one matters only if epochs begin at 1 again (`test_counter_recovery.py`), the
+Two more rules have tests of their own: one matters only if a node's clock is behind (`test_counter_recovery.py`), the
 other one only if three replicas share a transaction (`test_counter_counting.py`).
 """
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import replace
 from unittest.mock import patch
 
 from aetcd.rpc import TxnRequest
 
-from counter.protocol import commit, counting, queries, recovery
+from counter.protocol import commit, counting, peers, queries, recovery
 from counter.protocol.cluster import Cluster, ReceiptLostError
-from counter.protocol.commit import Batch, Increment, ReceiptGone
+from counter.protocol.commit import Batch, Increment, ReceiptGone, apply_increments
 from counter.protocol.counting import CountingLoop
 from counter.protocol.epoch_joiner import EpochJoiner
 from counter.protocol.epoch_state import EpochState, Total
@@ -126,18 +126,29 @@ def _keep_all_totals(original: Callable, self: EpochJoiner, *arguments: object) 
     self.epoch_state.keep_larger_totals(previous_totals)
 
 
-def _apply_without_limits(original: Callable, increments: Sequence[Increment], totals: dict[str, int]) -> object:
-    return original([Increment(each.name, each.by, each.result_key) for each in increments], totals)
+def _stripped(increments: Sequence[Increment], field: str) -> list[Increment]:
+    """Return the increments without their "limit" or their "above"."""
+    optional_fields = {"limit", "above"} - {field}
+    return [
+        Increment(each.name, each.by, each.result_key, **{name: getattr(each, name) for name in optional_fields})
+        for each in increments
+    ]
 
 
-@contextmanager
-def _without_limits() -> Iterator[None]:
-    """Ignore limits, both when a batch is committed and when its owner computes the values."""
-    with (
-        _replacing(commit, "apply_increments", _apply_without_limits)(),
-        _replacing(counting, "apply_increments", _apply_without_limits)(),
-    ):
-        yield
+def _ignoring(field: str, *modules: object) -> Mutation:
+    """Ignore a field of increments: in `commit` as the committer, and in `counting` as the batch's owner."""
+
+    def apply(increments: Sequence[Increment], totals: dict[str, int]) -> object:
+        return apply_increments(_stripped(increments, field), totals)
+
+    @contextmanager
+    def mutation() -> Iterator[None]:
+        with ExitStack() as stack:
+            for module in modules:
+                stack.enter_context(patch.object(module, "apply_increments", apply))
+            yield
+
+    return mutation
 
 
 @contextmanager
@@ -181,9 +192,15 @@ RULES: dict[str, Mutation] = {
     "a commit compares the receipts": _without_comparisons("commit", keys.RECEIPT_PREFIX),
     "a commit compares the totals": _without_comparisons("commit", keys.TOTAL_PREFIX),
     "a commit compares that no key has a result": _without_comparisons("commit", keys.RESULT_PREFIX),
-    "an increment over its limit raises nothing": _without_limits,
-    "the committer and the batch's owner apply the same limits": _replacing(
-        counting, "apply_increments", _apply_without_limits
+    "an increment over its limit raises nothing": _ignoring("limit", commit, counting),
+    "the committer and the batch's owner apply the same limits": _ignoring("limit", counting),
+    "an increment counts from its `above`": _ignoring("above", commit, counting),
+    "the committer applies `above`": _ignoring("above", commit),
+    "the batch's owner applies `above`": _ignoring("above", counting),
+    "a committer that does not know `above` rejects the batch": _replacing(
+        peers,
+        "encode_batch",
+        lambda original, batch: original(replace(batch, increments=_stripped(batch.increments, "above"))),
     ),
     "the keys of increments over their limits are compared, too": _without_keys_over_limits,
     "if etcd refuses several batches, a replica commits its own batch last": _replacing(
@@ -245,6 +262,9 @@ RULES: dict[str, Mutation] = {
     "merging compares that the count is still being recovered": _without_comparisons("merge", keys.EPOCH),
     "a replica that has merged only a part counts as one that has not merged": _replacing(
         Recovery, "_put_larger", _put_view_first
+    ),
+    "a count epoch is the time, and not the epoch's number": lambda: patch.object(
+        World, "unix_time", lambda self: len(self.histories) - 1
     ),
     "the count epoch stays only if the restored epoch is the previous one": _with_other_views(
         lambda _, restored, views: (restored.epoch + 1, restored, views)

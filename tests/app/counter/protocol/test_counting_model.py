@@ -26,6 +26,8 @@ QUICKLY_MISSED_RULES = (
     "clients receive the largest total that is known",
     "a replica uses no answer of another cluster",
     "a restore removes the receipts",
+    "an increment counts from its `above`",
+    "a count epoch is the time, and not the epoch's number",
 )
 
 

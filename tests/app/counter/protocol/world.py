@@ -2,10 +2,11 @@
 
 All code that calls etcd or another replica runs in a greenlet, which stops at each call. A call may be slow, get no
 answer, or be applied when its caller no longer waits for it. Leases end, replicas crash, hang or leave, and etcd loses
-its data and is restored from older ones. Meanwhile, the model notes which increments were really counted, and compares
-them with the values that clients receive.
+its data and is restored from older ones, with or without the replicas. Meanwhile, the model notes which increments were
+really counted, and compares them with the values that clients receive.
 """
 
+import json
 import random
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -21,7 +22,7 @@ from aetcd.rpc import KeyValue, RangeRequest, TxnRequest
 from greenlet import getcurrent, greenlet
 
 from counter.metrics import Metrics
-from counter.protocol import epoch_joiner, receipts, recovery
+from counter.protocol import epoch_joiner, peers, receipts, recovery
 from counter.protocol.cluster import ReceiptLostError
 from counter.protocol.commit import Batch, OverLimit
 from counter.protocol.counting import CountingLoop
@@ -45,10 +46,13 @@ INCREMENTS = [
     *[("a", 1, None, 6), ("b", 2, None, 5), ("a", 2, "4", 9), ("a", 2, "1", 4)],
 ]
 
+# The increments of clients that send the highest number that they have stored as `above`.
+INCREMENTS_ABOVE = [("a", 1, None, None), ("a", 2, "5", None), ("a", 1, None, 8), ("b", 2, None, None)]
+
 # How often each event happens, in relation to the others. Each fault happens only in some of the orders.
 RATES = {"advance a call": 24, "take a step": 5, "increment": 3, "read": 2, "lose etcd": 3, "time out": 1}
 FAULTS = {"end a lease": 0.5, "forget a result": 0.2, "hang": 1, "crash": 1, "leave": 0.5, "go back": 0.2}
-FAULTS |= {"compact": 0.5, "lower a total": 1}
+FAULTS |= {"compact": 0.5, "lower a total": 1, "increment above": 2, "lose everything": 0.3}
 
 MAX_FINAL_STEPS = 3_000
 
@@ -60,6 +64,9 @@ MAX_TRANSACTIONS_BESIDE_BLOCKED = 3 * (1 + 2 * 2) * 3
 START_TIME = 1_800_000_000  # Unix time
 
 INVALID_TOTAL = b"5,000"
+
+# The most fields of an encoded batch that releases without `above` accept.
+EARLIER_BATCH_FIELDS = 5
 
 # Few values are merged at once here, so that other events can happen in between.
 MAX_MERGED_VALUES = 2
@@ -145,6 +152,7 @@ class Replica:
         self.processes: dict[str, Process] = {}
         self.is_alive = self.is_awake = True
         self.is_leaving = False
+        self.knows_above = world.rng.random() < 0.7  # else it is of an earlier release
         self.followed_state: EpochState | None = None
         self.largest_seen: Counter = Counter()  # the largest total of each counter, by count epoch
         self.address = f"192.0.2.{next(world.addresses)}:8081"
@@ -172,7 +180,16 @@ class Replica:
         leader = self.world.committer or self.world.pick([None, None, *self.world.replicas])
         if leader in (None, self):
             raise LookupError
-        return self.world.current_process.make_call("send", lambda: leader.inbox.submit_batch(batch))
+        return self.world.current_process.make_call("send", partial(leader.receive, batch))
+
+    def receive(self, batch: Batch) -> Future:
+        if not self.knows_above:
+            line = peers.encode_batch(batch)
+            if len(json.loads(line)) > EARLIER_BATCH_FIELDS:
+                self.world.event_counts["reject a batch"] += 1
+                raise EtcdUnavailableError("the connection was closed")
+            batch = peers.parse_batch(line)
+        return self.inbox.submit_batch(batch)
 
     def pause(self) -> None:
         with suppress(EtcdUnavailableError):
@@ -230,6 +247,8 @@ class Replica:
 # increment raised the counter, which increment it was, and the receipt with which it was counted.
 CountedIncrements = dict[tuple[str, int], tuple[int, IncrementId, str]]
 
+NOTHING: tuple[Snapshot, CountedIncrements] = Snapshot(1, {}, frozenset()), {}
+
 
 @dataclass
 class EpochHistory:
@@ -278,6 +297,11 @@ def calling_first(method: Callable, note: Callable) -> Callable:
     return call
 
 
+def epoch_of(data: Snapshot) -> int:
+    """Return the number of the data's epoch, or 0 if they are empty."""
+    return parse_epoch(data.pairs[keys.EPOCH].value).number if data.pairs else 0
+
+
 def assumed_totals(request: TxnRequest) -> dict[str, int]:
     """Return the totals from which a commit goes on: for each counter, the one before its first batch."""
     puts = [each.request_put for each in request.success if each.HasField("request_put")]
@@ -299,6 +323,9 @@ class World:
         self.returned_values: dict[tuple[int, str, IncrementId], tuple[int, str]] = {}  # with the receipt
         self.largest_returned: dict[tuple[int, str], int] = {}
         self.returned_before: dict[IncrementId, dict[tuple[int, str], int]] = {}
+        self.highest_stored: Counter = Counter()  # by name, in whichever count epoch
+        self.smallest_above: dict[IncrementId, int] = {}  # any request with a key may be the one that is counted
+        self.count_epoch = 0  # the newest one in which clients could receive values
         self.has_lowered_total = False  # if a total was lowered, clients may receive values twice
         self.largest_totals: dict[tuple[int, str, int], int] = {}  # by count epoch, name and create_revision
         # From which epoch and revision on `largest_seen` counts, by name. After a restore, revisions begin lower.
@@ -325,6 +352,9 @@ class World:
         if all(each.has_merged(self.etcd.cluster) for each in awake):
             self.now += 20.0
         return self.now
+
+    def unix_time(self) -> float:
+        return START_TIME + self.now
 
     def follow(self, state: EpochState) -> None:
         self.current_process.replica.followed_state = state
@@ -443,15 +473,16 @@ class World:
         for increment in owner.counting_loop.batch:
             if increment.outcome is IncrementFailure.NOT_COUNTED:
                 raise ViolationError("an increment is counted after a client heard that it never will be")
-            if increment.limit is not None and totals[increment.name] + increment.by > increment.limit:
+            increase = max(increment.above - totals[increment.name], 0) + increment.by
+            if increment.limit is not None and totals[increment.name] + increase > increment.limit:
                 if increment.result_key in self.etcd.values:
                     raise ViolationError("an increment that was counted before exceeds its limit")
                 continue
-            totals[increment.name] += increment.by
+            totals[increment.name] += increase
             value_key = increment.name, totals[increment.name]
             if value_key in self.history.counted:
                 raise ViolationError("two increments have the same value")
-            self.history.counted[value_key] = increment.by, increment.result_key or increment, receipt
+            self.history.counted[value_key] = increase, increment.result_key or increment, receipt
 
     def _note_merging(self, puts: dict[bytes, bytes], before: Epoch, view_pairs: list[Any]) -> None:
         """Note which lost increments a merge has recovered, and how the recovery has ended if it has."""
@@ -472,8 +503,14 @@ class World:
             self.history.merged_view = replace(max(views, key=lambda view: view.at), own=own)
             self.history.first_totals = self.histories[-2].first_totals
         else:
-            self.history.first_totals, self.history.counted = self._totals(), {}
+            self._begin_count_epoch()
         self.event_counts[f"count epoch {'goes on' if self.history.merged_view else 'begins'}"] += 1
+
+    def _begin_count_epoch(self) -> None:
+        if self.epoch.count_epoch <= self.count_epoch:
+            raise ViolationError("a new count epoch is not larger than all earlier ones")
+        self.count_epoch = self.epoch.count_epoch
+        self.history.first_totals, self.history.counted = self._totals(), {}
 
     def _totals(self) -> dict[str, int]:
         values = [(key, value) for key, value in self.etcd.values.items() if value != INVALID_TOTAL]
@@ -482,13 +519,12 @@ class World:
     def lose_etcd(self, data: Snapshot, counted: CountedIncrements, *, back: bool = False) -> None:
         """Restore etcd from older data. `back` is for a person who wants the older count."""
         self.now += 5.0  # a restore takes that long
-        number = self.epoch.number + 1
-        data_epoch = parse_epoch(data.pairs[keys.EPOCH].value).number if data.pairs else 0
+        number = len(self.histories)
         self.histories.append(EpochHistory(dict(counted)))
         self.etcd.restore(data)
-        write_epoch(FakeStandaloneEtcd(self.etcd), Begin(number, "", "", data_epoch, 0, back), data.revision)
+        write_epoch(FakeStandaloneEtcd(self.etcd), Begin(number, "", "", epoch_of(data), 0, back), data.revision)
         if back:
-            self.history.first_totals, self.history.counted = self._totals(), {}
+            self._begin_count_epoch()
         self._note_largest_totals()
         self._keep_largest_totals()
         for name in {"a", "b"} - self._totals().keys():
@@ -498,6 +534,20 @@ class World:
             if call.answer is not None and call.kind == "transact":
                 # The connection may have broken.
                 call.answer = self.pick([call.answer, (None, EtcdUnavailableError("the connection was lost"))])
+
+    def lose_everything(self) -> None:
+        """Lose etcd, all replicas and the record. The next deployment has nothing, or old copies of all volumes."""
+        data, counted = self.pick([NOTHING, self.pick(self._all_states() or [NOTHING])])
+        for replica in self.replicas:
+            replica.is_alive = False
+        self.replicas += [Replica(self), Replica(self)]
+        self.calls.clear()
+        self.seen_since.clear()
+        del self.histories[epoch_of(data) + 1 :]  # so the numbers of later epochs are used again
+        self.lose_etcd(data, counted)
+
+    def _all_states(self) -> list[tuple[Snapshot, CountedIncrements]]:
+        return [state for history in self.histories for state in history.states]
 
     # What clients receive
 
@@ -583,17 +633,12 @@ class World:
             self.start(replica, "step", replica.step)
         elif event == "follow" and replica.followed_state is not None:
             self.start(replica, "follow", replica.follow_once)
-        elif event in ("increment", "read") and not replica.is_leaving:
-            name, by, idempotency_key, limit = self.pick(INCREMENTS) if event == "increment" else ("a", 0, None, None)
-            increment = PendingIncrement(name, by, idempotency_key and keys.result_key(name, idempotency_key), limit)
-            self.returned_before.setdefault(increment.result_key or increment, dict(self.largest_returned))
-            if event == "increment":
-                increment.add_done_callback(partial(self._check_outcome, replica))
-                replica.inbox.add(increment)
-            else:
-                self.start(replica, "read", partial(replica.read_total, increment))
+        elif event in ("increment", "increment above", "read") and not replica.is_leaving:
+            self._send_request(event, replica)
         elif event in ("lose etcd", "go back"):
             self._lose_etcd_after_events(event, replica)
+        elif event == "lose everything":
+            self.lose_everything()
         elif event == "end a lease":
             if leases := sorted(self.etcd.leases):
                 self.etcd.expire(self.pick(leases))
@@ -613,11 +658,28 @@ class World:
             replica.is_awake = not replica.is_awake
         self.event_counts[event] += 1
 
+    def _send_request(self, event: str, replica: Replica) -> None:
+        requests = {"increment": INCREMENTS, "increment above": INCREMENTS_ABOVE, "read": [("a", 0, None, None)]}
+        name, by, idempotency_key, limit = self.pick(requests[event])
+        above = 0
+        if event == "increment above" and replica.knows_above:
+            self.highest_stored[name] += self.pick([0, 3])  # the client may have imported numbers of an older system
+            above = self.highest_stored[name]
+        increment = PendingIncrement(name, by, idempotency_key and keys.result_key(name, idempotency_key), limit, above)
+        increment_id = increment.result_key or increment
+        self.returned_before.setdefault(increment_id, dict(self.largest_returned))
+        self.smallest_above[increment_id] = min(above, self.smallest_above.get(increment_id, above))
+        if event == "read":
+            self.start(replica, "read", partial(replica.read_total, increment))
+        else:
+            increment.add_done_callback(partial(self._check_outcome, replica))
+            replica.inbox.add(increment)
+
     def _check_outcome(self, replica: Replica, increment: PendingIncrement) -> None:
         outcome, epoch, receipt = increment.outcome, replica.joiner.epoch_state.epoch, replica.counting_loop.receipt
         if isinstance(outcome, OverLimit):
             self.event_counts["over limit"] += 1
-            if outcome.total + increment.by <= increment.limit:
+            if max(outcome.total, increment.above) + increment.by <= increment.limit:
                 raise ViolationError("an increment was refused although it does not exceed its limit")
             read = PendingIncrement(increment.name, 0)  # the client also receives the total
             self.returned_before[read] = self.returned_before[increment.result_key or increment]
@@ -625,6 +687,9 @@ class World:
         elif isinstance(outcome, int):
             if increment.result_key is None and increment.limit is not None and outcome > increment.limit:
                 raise ViolationError("a value exceeds its limit")
+            if outcome - increment.by < self.smallest_above[increment.result_key or increment]:
+                raise ViolationError("a client gets a number that is not above all that it had stored")
+            self.highest_stored[increment.name] = max(self.highest_stored[increment.name], outcome)
             self.return_value(epoch.count_epoch, increment, outcome, receipt.key if receipt else "")
         elif outcome is IncrementFailure.COUNTER_DELETED and not self.has_lowered_total:
             self._report_missing("a key's value is above its counter's total", receipt.key if receipt else "")
@@ -655,9 +720,7 @@ class World:
             self.do_event(each)
         replica.is_awake = was_awake
         newest = self.history.states[-max(revisions_since_complete, 1) :]
-        older = [state for history in self.histories for state in history.states]
-        nothing = [(Snapshot(1, {}, frozenset()), {})]
-        sources = [each for each in (newest, older, nothing) if each]
+        sources = [each for each in (newest, self._all_states(), [NOTHING]) if each]
         chosen = self.rng.choices(sources, [18, 2, 1][: len(sources)])[0]
         self.lose_etcd(*self.pick(chosen), back=event == "go back")
 
@@ -766,7 +829,7 @@ def run_schedule(seed: str, event_counts: Counter) -> None:
     with (
         patch.object(recovery, "MAX_MERGED_VALUES", MAX_MERGED_VALUES),
         patch.object(recovery.time, "monotonic", world.clock),
-        patch.object(recovery.time, "time", lambda: START_TIME + world.now),
+        patch.object(recovery.time, "time", world.unix_time),
         patch.object(epoch_joiner, "follow_in_background", world.follow),
         patch.object(EpochState, "_update_total", calling_first(EpochState._update_total, world.note_seen)),
     ):
