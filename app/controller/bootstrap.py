@@ -87,6 +87,10 @@ class _Situation:
         )
 
     @property
+    def has_restored_volumes(self) -> bool:
+        return bool(members_on_restored_volumes(self.record, self.facts))
+
+    @property
     def is_quorum_lost(self) -> bool:
         """Whether the epoch can't have a quorum any more."""
         if not self.record.voters:
@@ -116,6 +120,17 @@ def has_source(request: ManualRequest, facts: Facts) -> bool:
         source = facts.members.get(request.member)
         return source is not None and any(data and data.revision != 0 for data in (source.data, source.aside))
     return True
+
+
+def members_on_restored_volumes(record: Record, facts: Facts) -> dict[int, MemberFacts]:
+    """Return the members that have data, in place or aside, on another claim than the one on which they got them."""
+    return {
+        member: member_facts
+        for member, member_facts in facts.members.items()
+        if (member_facts.data or member_facts.aside)
+        and (claim := facts.kubernetes.claims.get(member))
+        and record.claim_uids.get(member, claim.uid) != claim.uid
+    }
 
 
 def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
@@ -238,6 +253,12 @@ def _blocking_reason(situation: _Situation, source: _EpochSource) -> str:
     backup = situation.facts.backup
     if situation.request is not None and situation.wish is not Wish.CONTINUE:
         return "" if source.name or situation.wish is Wish.EMPTY else missing_source_message(situation.request)
+    if situation.request is None and situation.has_restored_volumes and situation.not_answering:
+        # Without a time limit, because one copy may take minutes longer to be restored than another.
+        return (
+            f"volumes were restored from copies, and {pod_names(situation.not_answering)} may have newer data. "
+            "Bring back what is missing, or, to go on without it, run `ha-counter restore latest`"
+        )
     if source.name:
         may_begin = backup is not None or situation.request is not None
         hint_without_backup = "Repair it, or, to go on without it, run `ha-counter restore latest`"
@@ -270,6 +291,10 @@ def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: 
     if facts.backup is not None:
         known_epochs += [facts.backup.bucket.last_epoch, *(data.epoch for data in facts.backup.snapshots.values())]
     epoch = max([record.epoch, *known_epochs]) + 1
+    if situation.has_restored_volumes:
+        # Replicas may have counted on the copies, and would then seem to know all values. After a gap in the epochs,
+        # they always begin a new count epoch (`has_all_values` in counter/protocol/recovery.py).
+        epoch += 1
     order = Begin(
         epoch=epoch,
         token=token,
@@ -283,6 +308,7 @@ def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: 
         epoch=epoch,
         cluster_id=cluster_id(token, seed, tls=facts.has_tls),
         voters=frozenset([seed]),
+        claim_uids={},
         seed_pod_uid=facts.members[seed].pod_uid,
         min_etcd_version=(),
     )

@@ -1,14 +1,15 @@
 """The decision, a pure function: how each member starts, and which ones etcd lists. docs/internals.md has its rules."""
 
+from collections.abc import Mapping
 from dataclasses import replace
 
 from controller import rollout
-from controller.bootstrap import bootstrap, has_source
+from controller.bootstrap import bootstrap, has_source, members_on_restored_volumes
 from controller.decision import Decision, DeleteClaim, DeletePod, Rule, pod_names
-from controller.facts import Facts
+from controller.facts import Facts, MemberFacts
 from controller.reconcile import reconcile
 from controller.record import DONE, HOLDING, Record, RequestProgress, Wish
-from member.messages import Join, Start
+from member.messages import Join, SetAside, Start
 from service import versions
 
 
@@ -93,12 +94,29 @@ def _decide(record: Record, facts: Facts, token: str) -> Decision:
         )
     if request is not None and request.wish is Wish.REPLACE:
         return _replace_member(record, facts, request.member)
+    restored = members_on_restored_volumes(record, facts)
+    if with_copies := {member: member_facts for member, member_facts in restored.items() if member_facts.data}:
+        return _set_copies_aside(record, with_copies)
     quorum = facts.quorum
     if quorum is not None and (
         request is None or quorum.epoch > record.progress.requested_in_epoch or not has_source(request, facts)
     ):
         return reconcile(record, facts, quorum)
     return bootstrap(record, facts, token)
+
+
+def _set_copies_aside(record: Record, members: Mapping[int, MemberFacts]) -> Decision:
+    """Keep etcd from running on restored volumes, because it would forget what it has committed since they were copied.
+
+    These members then have no data, so they are replaced, or the next epoch begins.
+    """
+    orders = {member: SetAside() for member, member_facts in members.items() if member_facts.is_waiting}
+    # The new pods will ask the controller for orders.
+    actions = tuple(DeletePod(member, members[member].pod_uid) for member in members if member not in orders)
+    message = (
+        f"volumes were restored from copies, which may lack increments: putting aside the data of {pod_names(members)}"
+    )
+    return Decision(Rule.RESTORE, message, record, orders, actions=actions)
 
 
 def _replace_member(record: Record, facts: Facts, member: int) -> Decision:

@@ -75,7 +75,7 @@ class BackupFacts:
 @dataclass(frozen=True)
 class Claim:
     uid: str
-    has_volume: bool = True  # whether there ever was one; if not, there are no data
+    has_volume: bool = True  # whether there ever was one, or a copy is being restored; if not, there are no data
     is_terminating: bool = False  # whether it is being deleted, which takes until its pod is gone
 
 

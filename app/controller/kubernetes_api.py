@@ -109,12 +109,7 @@ class KubernetesApi:
             replicas=replicas,
             resource_version=stateful_set.metadata.resource_version if stateful_set is not None else "",
             pod_uids=pod_uids,
-            claims={
-                member: Claim(
-                    claim.metadata.uid, bool(claim.spec.volume_name), claim.metadata.deletion_timestamp is not None
-                )
-                for member, claim in claims
-            },
+            claims={member: _parse_claim(claim) for member, claim in claims},
             crashing=frozenset(
                 member for member, container in containers.items() if self._is_crashing(pod_uids[member], container)
             ),
@@ -186,6 +181,12 @@ class KubernetesApi:
         for member in members:
             if (live := self._call(read, name_of(member))) is not None:
                 yield member, live
+
+
+def _parse_claim(claim: Any) -> Claim:  # noqa: ANN401  # the client has no types
+    # While a copy is being restored, the claim has no volume yet. It names a snapshot, or selects a volume.
+    has_volume = bool(claim.spec.volume_name or claim.spec.data_source_ref or claim.spec.selector)
+    return Claim(claim.metadata.uid, has_volume, claim.metadata.deletion_timestamp is not None)
 
 
 def _parse_rollout(stateful_set: Any, pods: Mapping[int, Any]) -> Rollout:  # noqa: ANN401  # the client has no types

@@ -122,13 +122,17 @@ def _step_for_missing(
 def _updated_record(record: Record, kubernetes: KubernetesFacts, quorum: QuorumFacts) -> Record:
     """Return the record, updated with what a quorum and Kubernetes report."""
     is_done = record.open_request is not None and quorum.epoch > record.progress.requested_in_epoch
+    voters = frozenset(
+        listed.member for listed in quorum.listed_members if listed.is_voter and listed.member is not None
+    )
+    # A voter gets data on another claim only after it was removed. Until then, the record keeps its first claim.
+    claim_uids = {member: claim.uid for member, claim in kubernetes.claims.items()} | dict(record.claim_uids)
     return replace(
         record,
         epoch=quorum.epoch,
         cluster_id=quorum.cluster_id,
-        voters=frozenset(
-            listed.member for listed in quorum.listed_members if listed.is_voter and listed.member is not None
-        ),
+        voters=voters,
+        claim_uids={member: uid for member, uid in claim_uids.items() if member in voters},
         seed_pod_uid="",
         min_etcd_version=quorum.min_etcd_version,
         size=max([kubernetes.members_wanted, kubernetes.replicas, *(member + 1 for member in kubernetes.claims)]),

@@ -5,7 +5,7 @@ It is stored in the ConfigMap `etcd-cluster`. People write only the key `request
 
 import json
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from enum import StrEnum
 from typing import Any
 
@@ -57,6 +57,8 @@ class Record:
     request: ManualRequest | None = None  # the last one, unless it was withdrawn
     progress: RequestProgress = RequestProgress()
     min_etcd_version: tuple[int, ...] = ()  # the oldest that could read the data then; (): unknown
+    # The UID of the claim on which each voter got its data. If it has data on another claim, these are a copy.
+    claim_uids: Mapping[int, str] = field(default_factory=dict)
 
     @property
     def open_request(self) -> ManualRequest | None:
@@ -79,6 +81,8 @@ def encode_record(record: Record, writer: str) -> dict[str, str]:
         "epoch": str(record.epoch),
         "cluster": f"{record.cluster_id:x}",
         "voters": " ".join(map(str, sorted(record.voters))),
+        # Earlier releases drop this key before they act, so it is never out of date after them.
+        "claims": json.dumps(record.claim_uids, sort_keys=True),
         "seed": record.seed_pod_uid,
         "members": str(record.size),
         "etcd": versions.format_version(record.min_etcd_version),
@@ -111,6 +115,7 @@ def _parse_format_2(data: Mapping[str, str]) -> dict[str, Any]:
         "epoch": int(data["epoch"]),
         "cluster_id": int(data["cluster"], 16),
         "voters": frozenset(map(int, data["voters"].split())),
+        "claim_uids": {int(member): uid for member, uid in dict(json.loads(data.get("claims", "{}"))).items()},
         "seed_pod_uid": data["seed"],
         "size": int(data["members"]),
         "min_etcd_version": versions.parse(data.get("etcd", "")),

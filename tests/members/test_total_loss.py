@@ -49,6 +49,6 @@ def test_returned_values_survive_loss_of_etcd_data(start_cluster, tmp_path, seed
             load.wait_for_progress()
         pausable.wait_for_progress()
         pausable.stop()
-    assert {answer.count_epoch for answer in load.history.answers if answer.value} == {1}
+    assert len({answer.count_epoch for answer in load.history.answers if answer.value}) == 1
     for counter in COUNTERS:
         load.history.check(0, total_of(cluster.endpoints, counter), counter)

@@ -80,6 +80,8 @@ class ControllerProcess(greenlet):
         return self.world.record, self.world.version
 
     def write_record(self, record, version, _writer):
+        if version == self.world.version:
+            self.world.check_copies(self.decision)
         return self.world.write(record, version if self.world.rules.compares_when_writing else None)
 
     def act(self, action):

@@ -80,6 +80,33 @@ SOURCE_EDITS = {
         "        seed_pod_uid=facts.members[seed].pod_uid,\n",
         "        seed_pod_uid=facts.members[seed].pod_uid,\n        request=None,\n",
     ),
+    "an epoch does not begin empty while the bucket may have a count": (
+        bootstrap,
+        "if backup.bucket.may_have_count:",
+        "if False:",
+    ),
+    "the bucket delays no epoch that has data": (
+        bootstrap,
+        "    if source.name:\n        may_begin",
+        "    if source.name and not (backup and backup.bucket.may_have_count):\n        may_begin",
+    ),
+    "an epoch's number is higher than the bucket's": (bootstrap, "facts.backup.bucket.last_epoch, ", ""),
+    "data on a restored volume are put aside": (controller.decide, "restored.items() if member_facts.data}", "{}}"),
+    "a member that runs on a restored volume is restarted": (
+        controller.decide,
+        "if member not in orders)",
+        "if False)",
+    ),
+    "an epoch from restored volumes waits for all members": (
+        bootstrap,
+        "situation.has_restored_volumes and situation.not_answering",
+        "False",
+    ),
+    "an epoch from restored volumes skips a number": (bootstrap, "epoch += 1", "pass"),
+    "an empty volume is not a restored one": (bootstrap, "(member_facts.data or member_facts.aside)", "True"),
+    "an epoch begins without the claims of the last one": (bootstrap, "        claim_uids={},\n", ""),
+    "the record keeps a voter's first claim": (reconcile, " | dict(record.claim_uids)", ""),
+    "the record has only the claims of voters": (reconcile, " if member in voters}", "}"),
     "a member whose etcd always fails is replaced": (reconcile, "member in kubernetes.crashing or listed", "listed"),
     "a member whose data differ from the majority's is replaced": (reconcile, " or listed.id in quorum.corrupt", ""),
     "a pod that waits for a node is not deleted": (
@@ -178,6 +205,17 @@ KNOWN_SCHEDULES = {
     "the next epoch waits for backup": "2 840370",
     "an epoch's number is higher than that of all data": "1 190",
     "a manual request lasts until its epoch answers": "1 11",
+    "an epoch does not begin empty while the bucket may have a count": "1 28",
+    "the bucket delays no epoch that has data": "1 12",
+    "an epoch's number is higher than the bucket's": "1 49",
+    "data on a restored volume are put aside": "1 12",
+    "a member that runs on a restored volume is restarted": "1 52",
+    "an epoch from restored volumes waits for all members": "1 12",
+    "an epoch from restored volumes skips a number": "1 12",
+    "an empty volume is not a restored one": "1 26",
+    "an epoch begins without the claims of the last one": "1 3",
+    "the record keeps a voter's first claim": "1 18",
+    "the record has only the claims of voters": "1 1",
     "a member whose etcd always fails is replaced": "1 65",
     "a member whose data differ from the majority's is replaced": "1 116",
     "a pod that waits for a node is not deleted": "1 53",
@@ -222,6 +260,8 @@ def rules_without(rule):
         exec(compile(source.replace(original, replacement), module.__file__, "exec"), mutant.__dict__)
     if module is maintenance:
         return Rules(maintenance=mutant.Maintenance)
+    if module is controller.decide:
+        return Rules(decide=mutant.decide)
     if module is controller.controller:
         return Rules(controller=mutant)
     name = module.__name__.rpartition(".")[2]

@@ -20,6 +20,7 @@ class DataDir:
     is_damaged: bool = False  # whether no epoch can begin with them either
     is_reported_damaged: bool = False  # whether the launcher calls them damaged
     is_discarded: bool = False  # whether they were put aside for a manual request
+    is_copy: bool = False  # whether they were restored with their volume
     corruption: int = 0  # stands for a value that changed on the disk; 0: none has
     last_compaction: int = 0
     hashed_compaction: int = 0  # the last one of which etcd knows the hash; 0 after a restart
@@ -34,6 +35,7 @@ class Cluster:
     raft_log: list[tuple[ListedMember, ...]]
     alarms: set[int] = field(default_factory=set)  # CORRUPT: IDs of members that differ; 0: unknown which
     compactions: int = 0
+    has_run_on_copy: bool = False  # then Raft promises nothing any more
     leader: int = 0
     match_revisions: dict[int, int] = field(default_factory=dict)  # the revisions that the leader knows others to have
 

@@ -7,7 +7,7 @@ import random
 from collections import Counter
 from contextlib import closing
 from copy import copy
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from itertools import count
 from typing import NamedTuple
 
@@ -15,7 +15,7 @@ from controller import controller
 from controller.cluster_id import cluster_id
 from controller.decide import decide
 from controller.decision import DeleteClaim, DeletePod, Promote, Remove, Scale
-from controller.facts import BackupFacts, Claim, KubernetesFacts, ListedMember, QuorumFacts, Rollout
+from controller.facts import BackupFacts, BucketFacts, Claim, KubernetesFacts, ListedMember, QuorumFacts, Rollout
 from controller.maintenance import Maintenance
 from controller.members import MemberAnswers
 from controller.record import ManualRequest, Record, Wish
@@ -88,15 +88,23 @@ class Member:
         self.lose_volume()
 
     def lose_volume(self):
-        self.data_dir, self.aside_dir, self.has_claim = None, None, False
+        self.data_dir, self.aside_dir, self.claim = None, None, ""
         self.replace_pod()
+
+    def copy_volume(self):
+        return [data_dir and replace(data_dir, is_copy=True) for data_dir in (self.data_dir, self.aside_dir)]
+
+    def restore_volume(self, data_dirs):
+        """Get a new claim, whose volume has what `copy_volume` returned."""
+        self.lose_volume()
+        self.data_dir, self.aside_dir = data_dirs
 
     def replace_pod(self):
         """End the pod. A new one replaces it, if the StatefulSet has enough replicas."""
         is_created = self.number < self.world.replicas and self.world.flaws.get(self.world.revision) != POD_REJECTED
         self.pod, self.has_failed = f"pod-{next(self.world.numbers)}" if is_created else "", False
         self.revision, self.is_ready, self.is_terminating, self.may_stop = self.world.revision, False, False, False
-        self.has_claim = self.has_claim or bool(self.pod)
+        self.claim = self.claim or self.pod.replace("pod", "claim")
         self.restart_container()
 
     def restart_container(self):
@@ -152,6 +160,8 @@ class Member:
                 self.reports_revisions = True
             case SetAside():
                 self.replace_data_dir(None)
+            case Start() if self.data_dir and self.data_dir.is_copy:
+                raise ViolationError("a member is ordered to start on a restored volume")
             case Start():
                 self.start_etcd()
             case Join() | Begin() if self.fails_to_start():
@@ -178,6 +188,7 @@ class Member:
             self.is_running = True
             if not self.data_dir.is_complete:
                 raise ViolationError("etcd starts with an incomplete data dir")
+            self.data_dir.cluster.has_run_on_copy |= self.data_dir.is_copy
 
     def replace_data_dir(self, data_dir):
         self.data_dir, self.aside_dir = data_dir, self.data_dir or self.aside_dir
@@ -198,16 +209,32 @@ class Member:
         self.world.create_cluster(order, [self], source)
 
 
+@dataclass
+class Bucket:
+    """Backup's copy outside the cluster."""
+
+    data_dir: DataDir | None = None  # the newest data that can be used
+    last_epoch: int = 0
+    is_readable: bool = True
+    is_read: bool = False  # whether the present backup has read it
+
+    def facts(self):
+        may_have_count = bool(self.last_epoch) or not self.is_readable
+        return BucketFacts(self.last_epoch if self.is_read else 0, may_have_count)
+
+
 class World:
     def __init__(self, rng, event_counts, rules):
         self.rng, self.event_counts, self.rules = rng, event_counts, rules
         self.numbers, self.clusters = count(1), []
         self.record, self.version, self.requested_epochs = Record(), 0, set()  # by a manual request
-        self.backup, self.is_backup_answering = None, True
+        self.backup, self.is_backup_answering, self.bucket = None, True, Bucket()
         self.members_wanted = self.replicas = rng.choice([1, 3, 3, 5])
         self.revision, self.flaws = 1, {}  # of the StatefulSet; the flaws by revision
         self.expired_revisions = set()
         self.scale_count = 0
+        self.has_had_copies = False  # whether volumes were ever restored
+        self.newest_copy = None  # the version of the newest data on restored volumes
         self.corrupt_member = None  # the only member with wrong data, if no other has lost data since
         self.all_controllers = []  # also those that hang permanently
         self.controllers = [self.new_controller(), self.new_controller()]
@@ -217,7 +244,8 @@ class World:
         if rng.random() < 0.8:  # begin with a healthy cluster
             self.create_cluster(Begin(1, "first", "", 0, 0), self.members[: self.members_wanted])
             voters = frozenset(range(self.members_wanted))
-            self.record = Record(1, self.clusters[-1].id, voters, size=self.members_wanted)
+            claim_uids = {number: self.members[number].claim for number in voters}
+            self.record = Record(1, self.clusters[-1].id, voters, size=self.members_wanted, claim_uids=claim_uids)
 
     def new_controller(self):
         self.all_controllers.append(ControllerProcess(self))
@@ -232,6 +260,7 @@ class World:
         """Begin a new cluster with these members."""
         if order.epoch not in self.requested_epochs:
             self.check_loss(order.epoch, source)
+            self.check_after_disaster(order.epoch, source)
         listed_members = tuple(ListedMember(next(self.numbers), member.number) for member in members)
         id_ = cluster_id(order.token, members[0].number)
         self.clusters.append(Cluster(id_, order.epoch, [(), listed_members]))
@@ -266,11 +295,7 @@ class World:
             self.replicas,
             str(self.scale_count),
             {member.number: member.pod for member in self.members if member.pod},
-            {
-                member.number: Claim(str(member.number), member.is_scheduled)
-                for member in self.members
-                if member.has_claim
-            },
+            {member.number: Claim(member.claim, member.is_scheduled) for member in self.members if member.claim},
             frozenset(
                 member.number
                 for member in self.members
@@ -312,9 +337,9 @@ class World:
 
     def backup_facts(self):
         if not self.backup:
-            return BackupFacts()
+            return BackupFacts(bucket=self.bucket.facts())
         data = DataVersion(self.backup.epoch, self.backup.revision)
-        return BackupFacts({SNAPSHOT: data}, SNAPSHOT, data, is_empty=False)
+        return BackupFacts({SNAPSHOT: data}, SNAPSHOT, data, is_empty=False, bucket=self.bucket.facts())
 
     def write(self, record, version=None):
         is_current = version in (None, self.version)
@@ -344,7 +369,7 @@ class World:
                 member = self.members[action.member]
                 if not member.pod:
                     member.data_dir = member.aside_dir = None
-                    member.has_claim = False
+                    member.claim = ""
 
     def change_membership(self, change, observed):
         """Have etcd change its list, by its own rules.
@@ -411,6 +436,11 @@ class World:
         for member in facts.expired:
             if "expired" not in decision.message or f"replace-member {member}" in decision.message:
                 raise ViolationError("the controller takes an expired member for a lost one")
+
+    def check_copies(self, decision):
+        """Check that no other change of a claim passes for a restored volume."""
+        if "restored from copies" in decision.message and not self.has_had_copies:
+            raise ViolationError("the controller takes a volume for a restored one")
 
     def check_spreading(self, others, decision, facts):
         """Check that an update goes on only after it has had its chance to fail."""
@@ -487,10 +517,21 @@ class World:
             raise ViolationError("an epoch begins with older data than backup has")
         for cluster in self.clusters[-1:]:
             kept = [data_dir for data_dir in data_dirs if data_dir is not self.backup and not data_dir.is_discarded]
-            member_ids = {data_dir.member_id for data_dir in kept if data_dir.cluster is cluster}
+            member_ids = {each.member_id for each in kept if each.cluster is cluster and not each.is_copy}
             is_newest = source and source.cluster is cluster and source.revision >= len(cluster.raft_log) - 1
             if 2 * len(member_ids & cluster.voters().keys()) > len(cluster.voters()) and not is_newest:
                 raise ViolationError("committed data are lost, although a majority still has data")
+
+    def check_after_disaster(self, epoch, source):
+        """Check an epoch that begins, without a manual request, after volumes were restored or everything was lost."""
+        if self.bucket.last_epoch and not source:
+            raise ViolationError("an epoch begins empty, although the bucket has a count")
+        if self.bucket.is_read and epoch <= self.bucket.last_epoch:
+            raise ViolationError("an epoch begins although the bucket has this epoch or a newer one")
+        if self.newest_copy and (source.epoch, source.revision) < self.newest_copy:
+            raise ViolationError("an epoch begins with older data than a restored volume has")
+        if self.newest_copy and epoch == source.epoch + 1:
+            raise ViolationError("the count epoch may stay the same, although volumes were restored")
 
     # Events
 
@@ -511,7 +552,7 @@ class World:
 
     def commit(self, cluster, leader, data_dirs, new_list=None):
         """Commit a change: the leader and a majority have it from now on, and maybe others."""
-        if leader.revision < len(cluster.raft_log) - 1:
+        if leader.revision < len(cluster.raft_log) - 1 and not cluster.has_run_on_copy:
             raise ViolationError("etcd has lost what a quorum committed")
         voters, votes = cluster.voters(), 0
         cluster.raft_log.append(new_list or cluster.raft_log[-1])
@@ -592,8 +633,9 @@ class World:
                 and {*cluster.voters().values()} == {*range(self.members_wanted)}
                 and not self.record.open_request
                 and not cluster.alarms
+                and not any(data_dir.is_copy for data_dir in data_dirs)
                 and len({data_dir.corruption for data_dir in data_dirs}) == 1
-                and not any(member.has_claim for member in self.members[self.members_wanted :])
+                and not any(member.claim for member in self.members[self.members_wanted :])
                 and all(
                     member.revision == self.revision and not member.is_terminating
                     for member in self.members[: self.members_wanted]
@@ -603,7 +645,7 @@ class World:
 
     def has_unreadable_volume(self):
         """Return whether a volume without a pod may have the only data."""
-        return not self.backup and any(member.has_claim and not member.pod for member in self.members)
+        return not self.backup and any(member.claim and not member.pod for member in self.members)
 
     def manual_restore_reason(self):
         """Return why the cluster needs a manual request for a restore, or "" if it must recover without one."""
@@ -734,6 +776,16 @@ def _lose_backup(world, _):
     world.backup = None
 
 
+def _toggle_bucket(world, _):
+    world.bucket.is_readable = not world.bucket.is_readable
+
+
+def _read_bucket(world, _):
+    """Have backup fill its empty volume from the bucket."""
+    if world.bucket.is_readable:
+        world.backup, world.bucket.is_read = world.backup or world.bucket.data_dir, True
+
+
 def _empty_record(world, _):
     world.write(Record())
 
@@ -763,6 +815,8 @@ EVENTS = {
     "new controller": _new_controller,
     "toggle backup": _toggle_backup,
     "lose backup": _lose_backup,
+    "toggle bucket": _toggle_bucket,
+    "read the bucket": _read_bucket,
     "empty the record": _empty_record,
     "restore": _restore,
 }
@@ -804,13 +858,15 @@ def run_schedule(seed, rules, event_counts=None):
         if rng.random() < 0.2:
             _expire_and_renew(world, rng)
             _recover(world, Counter())
+        if rng.random() < 0.2:
+            rng.choice([_restore_volumes, _restore_volumes, _lose_everything])(world, rng)
+            _recover(world, Counter())
 
 
 def _run_events(world, rng):
     fault_rate = rng.choice([0.1, 0.3, 1])
     event_rates = RATES | {fault: rate * fault_rate for fault, rate in FAULTS.items() if rng.random() < 0.4}
-    for event in rng.choices(list(event_rates), list(event_rates.values()), k=rng.choice([100, 300])):
-        world.run_event(event)
+    _run_some(world, rng, event_rates, rng.choice([100, 300]))
 
 
 def _expire_and_renew(world, rng):
@@ -823,11 +879,65 @@ def _expire_and_renew(world, rng):
     for is_renewed in (False, True):
         if is_renewed:
             world.update()
-        for event in rng.choices(list(rates), list(rates.values()), k=50):
-            world.run_event(event)
+        _run_some(world, rng, rates, 50)
+
+
+def _run_some(world, rng, rates, number):
+    for event in rng.choices(list(rates), list(rates.values()), k=number):
+        world.run_event(event)
+
+
+def _update_record(world):
+    """Let the controller see the last change of a healthy cluster."""
+    for _ in range(20):
+        world.controllers[0].switch()
+
+
+def _restore_volumes(world, rng):
+    """Copy the volumes of a healthy cluster at different moments, and restore some or all of them later.
+
+    If all are restored, the record and backup's volume may be old copies, too.
+    """
+    world.event_counts["restore volumes"] += 1
+    world.expired_revisions = set()
+    _update_record(world)
+    old_record, old_backup, members = world.record, world.backup, world.members[: world.members_wanted]
+    copies = {}
+    for member in rng.sample(members, rng.choice([len(members), rng.randint(1, len(members))])):
+        copies[member] = member.copy_volume()
+        _run_some(world, rng, RATES | {"lose volumes": rng.choice([0, 1])}, 20)
+        _recover(world, Counter())
+    _update_record(world)
+    for member, data_dirs in copies.items():
+        member.restore_volume(data_dirs)
+        member.is_reachable = rng.random() < 0.7
+    if len(copies) == len(members) and rng.random() < 0.5:
+        world.write(old_record)
+        world.backup, world.controllers = rng.choice([old_backup, None]), [world.new_controller()]
+    world.has_had_copies, world.bucket.is_readable = True, rng.random() < 0.5
+    world.newest_copy = max((data_dir.epoch, data_dir.revision) for data_dir, _ in copies.values())
+    world.miss_rate = rng.choice([0, 0.2])
+    faults = ("toggle reachability", "toggle backup", "new controller", "kill a seed", "replace pods")
+    _run_some(world, rng, RATES | {"restart": rng.choice([0, 5])} | dict.fromkeys(faults, 0.5), 200)
+
+
+def _lose_everything(world, rng):
+    """Lose all but the bucket, and deploy again. The bucket's newest snapshot may be damaged."""
+    world.event_counts["lose everything"] += 1
+    [(cluster, leader, _)] = world.quorums()
+    world.bucket = Bucket(copy(leader), cluster.epoch + rng.choice([0, 1, 2]), is_readable=rng.random() < 0.5)
+    world.backup, world.requested_epochs, world.controllers = None, set(), [world.new_controller()]
+    world.write(Record())
+    for member in world.members:
+        member.lose_volume()
+    faults = ("toggle bucket", "read the bucket", "toggle backup", "new controller", "kill a seed")
+    _run_some(world, rng, RATES | dict.fromkeys(faults, 0.5), 100)
 
 
 def _recover(world, event_counts):
+    if not world.backup:  # otherwise, nothing may wait for the bucket
+        world.bucket.is_readable = True
+        _read_bucket(world, None)
     world.controllers, world.is_backup_answering, world.miss_rate = [world.new_controller()], True, 0
     for member in world.members:
         member.network_side = member.network_side if member.has_expired() else 0

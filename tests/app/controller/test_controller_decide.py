@@ -28,7 +28,7 @@ from member.messages import ASIDE_DATA, OWN_DATA, Begin, DataVersion, Join, SetA
 
 UIDS = {0: "a", 1: "b", 2: "c"}
 KUBERNETES = KubernetesFacts(3, 3, "v", UIDS, {member: Claim(f"claim-{member}") for member in range(3)})
-RECORD = Record(4, 77, frozenset(range(3)), size=3)
+RECORD = Record(4, 77, frozenset(range(3)), size=3, claim_uids={member: f"claim-{member}" for member in range(3)})
 RUNNING = {member: MemberFacts(pod, data=DataVersion(4)) for member, pod in UIDS.items()}
 QUORUM = QuorumFacts(4, 77, tuple(ListedMember(100 + member, member) for member in range(3)), leader_id=100)
 SNAPSHOTS = {"old": DataVersion(2, 50), "new": DataVersion(4, 90), "upload": DataVersion(0, 9)}
@@ -278,7 +278,9 @@ def test_next_epoch_begins_with_the_newest_data():
     decision = decide_on(without_data | {0: waiting(0, DataVersion(4, 96))})
     assert decision.orders == {0: Begin(5, "token", OWN_DATA, 4, REVISION_BUMP)}
     voters, new_id = frozenset({0}), cluster_id("token", 0)
-    assert decision.record == replace(RECORD, epoch=5, cluster_id=new_id, voters=voters, seed_pod_uid="a")
+    assert decision.record == replace(
+        RECORD, epoch=5, cluster_id=new_id, voters=voters, seed_pod_uid="a", claim_uids={}
+    )
     decision = decide_on(without_data | {0: waiting(0, DataVersion(4, 94))})
     assert decision.orders == {0: Begin(5, "token", "new", 4, REVISION_BUMP)}
     decision = decide_on(without_data | {0: waiting(0, None, DataVersion(4, 96))})
@@ -336,6 +338,44 @@ def test_next_epoch_is_later_than_the_buckets():
     without_data = {member: waiting(member) for member in range(3)}
     decision = decide_on(without_data, Record(), backup=replace(BACKUP, bucket=BucketFacts(6, may_have_count=True)))
     assert decision.orders == {0: Begin(7, "token", "new", 4, 3 * REVISION_BUMP)}
+
+
+# Volumes are restored from copies.
+
+RESTORED = replace(KUBERNETES, claims={member: Claim(f"copy-{member}") for member in range(3)})
+COPIES_ASIDE = {member: waiting(member, None, DataVersion(4, 96 + member)) for member in range(3)}
+
+
+@pytest.mark.parametrize("quorum", [QUORUM, None], ids=["a quorum", "no quorum"])
+def test_members_put_restored_data_aside(quorum):
+    decision = decide_on(RUNNING | {2: waiting(2, DataVersion(4))}, kubernetes=RESTORED, quorum=quorum)
+    assert (decision.orders, decision.restarted, decision.record) == ({2: SetAside()}, {0, 1}, RECORD)
+    assert decision.message.startswith("volumes were restored from copies")
+
+
+def test_epoch_from_restored_volumes_skips_a_number():
+    assert decide_on(COPIES_ASIDE, kubernetes=RESTORED).orders == {
+        2: Begin(6, "token", ASIDE_DATA, 4, 2 * REVISION_BUMP)
+    }
+
+
+def test_epoch_from_restored_volumes_waits_for_all_members():
+    members = {0: COPIES_ASIDE[0], 1: COPIES_ASIDE[1]}
+    decision = decide_on(members, kubernetes=RESTORED)
+    assert (decision.has_effects, decision.is_urgent) == (False, True)
+    assert "etcd-2 may have newer data" in decision.message
+    assert decide_on(members, record_with(Wish.CONTINUE), kubernetes=RESTORED).orders[1].epoch == 6
+
+
+def test_single_restored_volume_only_replaces_its_member():
+    kubernetes = replace(KUBERNETES, claims=KUBERNETES.claims | {2: Claim("copy-2")})
+    decision = decide_on(RUNNING | {2: COPIES_ASIDE[2]}, kubernetes=kubernetes, quorum=QUORUM)
+    assert (decision.changes, decision.record) == ((Remove(102),), RECORD)
+
+
+def test_record_of_earlier_release_gets_the_present_claims():
+    decision = decide_on(RUNNING, replace(RECORD, claim_uids={}), quorum=QUORUM)
+    assert (decision.message, decision.record) == ("all is well", RECORD)
 
 
 # Manual requests.

@@ -142,8 +142,9 @@ def pod(uid, *containers, revision="new", deleted=None, met_conditions=()):
 
 
 def test_pods_and_claims_are_found_by_name(api, server):
-    def claim(uid, volume="pv-1", deleted=None):
-        return Object(metadata=Object(uid=uid, deletion_timestamp=deleted), spec=Object(volume_name=volume))
+    def claim(uid, volume="pv-1", deleted=None, source=None, selector=None):
+        spec = Object(volume_name=volume, data_source_ref=source, selector=selector)
+        return Object(metadata=Object(uid=uid, deletion_timestamp=deleted), spec=spec)
 
     server.objects |= {
         "etcd-0": pod("pod-0"),
@@ -152,6 +153,8 @@ def test_pods_and_claims_are_found_by_name(api, server):
         "etcd-4": pod("pod-4", container("etcd", "Completed", 9)),  # its member was removed from etcd's list
         "data-etcd-0": claim("claim-0"),
         "data-etcd-1": claim("claim-1", volume=None),
+        "data-etcd-2": claim("claim-2", volume=None, source=Object(kind="VolumeSnapshot")),
+        "data-etcd-3": claim("claim-3", volume=None, selector=Object()),
         "data-etcd-4": claim("claim-4", deleted="now"),
     }
     facts = api.observe(5)
@@ -161,6 +164,8 @@ def test_pods_and_claims_are_found_by_name(api, server):
     assert facts.claims == {
         0: Claim("claim-0"),
         1: Claim("claim-1", has_volume=False),
+        2: Claim("claim-2"),
+        3: Claim("claim-3"),
         4: Claim("claim-4", is_terminating=True),
     }
 

@@ -1,4 +1,5 @@
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -22,6 +23,7 @@ RECORD = Record(
     ManualRequest("a", Wish.SNAPSHOT, "snapshot-1", back=True),
     RequestProgress("a", HOLDING, 3),
     (3, 6),
+    {0: "claim-0", 2: "claim-2"},
 )
 
 
@@ -43,6 +45,12 @@ def test_step_with_all_four_parts_is_read():
     assert parse_record(data | {"step": '["a", "holding", 3, ""]'}) == RECORD
 
 
+def test_record_of_earlier_release_has_no_claims():
+    data = encode_record(RECORD, "controller-1 17")
+    del data["claims"]
+    assert parse_record(data) == replace(RECORD, claim_uids={})
+
+
 def test_handwritten_request_gets_default_values():
     record = parse_record({"request": '{"id": "a", "wish": "empty"}'})
     assert record == Record(request=ManualRequest("a", Wish.EMPTY, back=True))
@@ -53,6 +61,7 @@ def test_handwritten_request_gets_default_values():
     [
         ({"format": "3"}, "format is '3', but must be 2"),
         ({"format": "2", "epoch": "x"}, "the record can't be read"),
+        (encode_record(RECORD, "") | {"claims": "7"}, "the record can't be read"),
         ({"request": "{"}, "key 'request'"),
         ({"request": '{"id": "", "wish": "empty"}'}, "its id is ''"),
         ({"request": '{"id": "a", "wish": "fly"}'}, "'fly'"),

@@ -244,6 +244,22 @@ class FakeKubernetes:
             self.volumes[member].is_terminating = True
         self.delete_pod(member, kill=True)
 
+    def copy_volume(self, member):
+        """Return a folder with a copy of a volume at one moment, like a disk's snapshot."""
+        folder = self._make_volume(member)
+        with self.paused(member):
+            _run("cp", "--archive", "--sparse=always", f"{self.volumes[member].folder}/.", str(folder))
+        return folder
+
+    def restore_volumes(self, copies, late=None):
+        """Replace pods and claims by new ones, with these folders by member. The node of member `late` is away."""
+        with self.lock:
+            for member, folder in copies.items():
+                _end(self.pods[member], kill=True)
+                self._remove_volume(member)
+                self.volumes[member] = Volume(f"claim-{next(self._numbers)}", folder)
+                self.pods[member] = Pod(member, f"pod-{next(self._numbers)}", folder, is_on_lost_node=member == late)
+
     def lose_node(self, member, *, keeps_volume=False):
         """Lose a node, and its volume unless `keeps_volume`. Kubernetes does not know whether the node will return."""
         with self.lock:

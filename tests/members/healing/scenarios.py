@@ -8,6 +8,7 @@ import json
 import logging
 import os
 import random
+import shutil
 import sys
 import tempfile
 import time
@@ -29,6 +30,8 @@ from tests.members.healing.deployment import PROGRAMS, Deployment, isolate
 from tests.members.healing.steps import (
     ENDPOINTS,
     assert_equal_data,
+    copy_volume,
+    count,
     counting,
     data_epoch_of,
     epoch_of,
@@ -106,6 +109,77 @@ def volumes_and_record_lost(deployment, rng):
         deployment.start_controller()
         wait_until_restored(deployment, clients, "all volumes and the record")
         wait_until_healthy(deployment)
+
+
+def lost_deployment(deployment, rng):
+    """Everything is lost, and there is no bucket. The count begins at 1 again, but in a later count epoch."""
+    last = count(10)
+    deployment.stop_controller()
+    deployment.stop_backup()
+    shutil.rmtree(deployment.folder / "snapshots")
+    deployment.kubernetes.write_record(Record(), str(deployment.kubernetes.version), "")
+    lose_volumes(deployment, *range(3))
+    deployment.start_backup()
+    deployment.start_controller()
+    first = count(1)
+    assert (first.value, epoch_of(deployment)) == (1, 1)
+    assert first.count_epoch > last.count_epoch
+
+
+def restored_volumes(deployment, rng):
+    """All volumes are restored from copies, and the member with the newest one is late. The count continues there."""
+    deployment.stop_backup()  # so that its data are the oldest
+    copies, last = _copy_volumes(deployment, rng)
+    *_, newest = copies
+    deployment.kubernetes.restore_volumes(copies, late=newest)
+    deployment.start_backup()
+    wait_until(lambda: "the next epoch waits" in deployment.controller_message(), "the controller waits")
+    time.sleep(6)  # long enough for the others to be a quorum, if they could start
+    deployment.kubernetes.return_node(newest)
+    _assert_continues(deployment, 30, last)
+
+
+def restored_volumes_and_backup(deployment, rng):
+    """All volumes are restored from copies, and backup has newer data. The count continues from these."""
+    copies, last = _copy_volumes(deployment, rng)
+    counted_at = time.time()
+    wait_until(lambda: deployment.has_saved(counted_at), "backup has what was counted")
+    deployment.kubernetes.restore_volumes(copies)
+    _assert_continues(deployment, last.value, last)
+
+
+def restored_volumes_without_controller(deployment, rng):
+    """Members start on copies by themselves, and a replica counts on them. The controller ends that count epoch."""
+    deployment.stop_backup()
+    copies, last = _copy_volumes(deployment, rng)
+    deployment.stop_controller()
+    deployment.kubernetes.restore_volumes(copies)
+    with running_replicas(ENDPOINTS, count=1, timeout=60) as [running]:
+        repeated = [increment(running.replica) for _ in range(20)][-1]
+        assert repeated.value <= 50
+        deployment.start_backup()
+        deployment.start_controller()
+        wait_until(lambda: epoch_of(deployment) > 1, "another epoch begins")
+        _assert_continues(deployment, repeated.value, last)
+
+
+def _copy_volumes(deployment, rng):
+    """Copy a volume at the totals 10, 20 and 30, and count to 60. Returns the copies by member, and the last answer."""
+    wait_until(lambda: len(deployment.kubernetes.record.claim_uids) == 3, "the record has all claims")
+    copies = {}
+    for member in rng.sample(range(3), 3):
+        count(10)
+        copies[member] = copy_volume(deployment, member)
+    return copies, count(30)
+
+
+def _assert_continues(deployment, total, last):
+    """Check that the count continues from a total, in a later count epoch than an answer's, on healthy members."""
+    first = count(1)
+    assert first.value == total + 1, first
+    assert first.count_epoch > last.count_epoch
+    wait_until_healthy(deployment)
+    assert_equal_data()
 
 
 def changed_size(deployment, rng):
@@ -404,6 +478,10 @@ SCENARIOS = {
         volumes_lost_one_by_one,
         volumes_lost_without_backup,
         volumes_and_record_lost,
+        lost_deployment,
+        restored_volumes,
+        restored_volumes_and_backup,
+        restored_volumes_without_controller,
         changed_size,
         lost_node,
         late_member,

@@ -10,15 +10,17 @@ from pathlib import Path
 from aetcd import rpc
 
 from controller.record import ManualRequest, Wish
+from etcd import keys
 from etcd.channel import call
 from etcd.endpoints import Endpoint
 from etcd.errors import EtcdError
 from etcd.member import MemberClient
 from member.addresses import CLIENT_PORT, PEER_PORT
 from member.data_dir import epoch_of as data_epoch
+from member.data_dir import revision_in
 from tests.members.cluster import TIMEOUT, MemberProcess, wait_until
 from tests.members.healing.deployment import Deployment
-from tests.members.load import Load, RunningReplica, running_replicas, total_of
+from tests.members.load import Answer, Load, RunningReplica, all_keys, increment, running_replicas, total_of
 
 ENDPOINTS = [Endpoint(f"etcd{member}", 2379) for member in range(5)]
 
@@ -48,9 +50,10 @@ class CountingClients:
         return sum(not answer.value for answer in self.load.history.answers if answer.ended_at >= since)
 
     def check(self) -> None:
-        """Check that no value was lost or returned twice, and that the count epoch is still the first."""
+        """Check that no value was lost or returned twice, and that the count epoch has never changed."""
         self.load.history.check(0, total_of(ENDPOINTS))
-        assert [one.replica.count_epoch for one in self._running] == [1] * len(self._running)
+        count_epochs = {answer.count_epoch for answer in self.load.history.answers if answer.value}
+        assert len(count_epochs | {one.replica.count_epoch for one in self._running}) == 1
 
 
 @contextmanager
@@ -65,6 +68,25 @@ def counting() -> Iterator[CountingClients]:
         yield clients
         load.wait_for_progress()
     clients.check()
+
+
+def count(times: int) -> Answer:
+    """Have a new replica count, and stop it, so that no replica remembers the count. Returns the last answer."""
+    with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:
+        return [increment(running.replica) for _ in range(times)][-1]
+
+
+def copy_volume(deployment: Deployment, number: int) -> Path:
+    """Return a copy of a member's volume with all increments so far, which reach the database with a delay."""
+    [revision] = [pair.mod_revision for pair in all_keys(ENDPOINTS) if pair.key == keys.total_key("")]
+    copies = []
+
+    def has_all_increments() -> bool:
+        copies.append(deployment.kubernetes.copy_volume(number))
+        return revision_in(copies[-1] / "data") >= revision
+
+    wait_until(has_all_increments, "a copy has all increments")
+    return copies[-1]
 
 
 def wait_until_saved(deployment: Deployment, clients: CountingClients) -> None:

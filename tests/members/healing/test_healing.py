@@ -19,7 +19,15 @@ _REPOSITORY = Path(__file__).parents[3]
 _ISOLATED = ("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc")
 _TIMEOUT = 1200.0
 
-_ALWAYS = ("lost_volumes", "changed_total", "changed_etcd_version", "format_1", "format_2")
+_ALWAYS = (
+    "lost_volumes",
+    "lost_deployment",
+    "restored_volumes",
+    "changed_total",
+    "changed_etcd_version",
+    "format_1",
+    "format_2",
+)
 
 
 @pytest.mark.parametrize(
