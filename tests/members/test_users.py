@@ -19,6 +19,7 @@ from member.command import FirstMember
 from member.data_dir import DataDir
 from member.messages import OWN_DATA, Begin
 from member.standalone_etcd import run_standalone
+from service.epochs import parse_epoch
 from tests.app.identities import Identities
 from tests.members import cluster
 from tests.members.cluster import wait_until
@@ -116,6 +117,7 @@ def test_epoch_begins_with_data_that_have_users(member):
     with MemberClient(member.endpoint_for("controller")) as controller:
         set_up_users(controller.auth)
         controller.transact(put(keys.TOTAL_PREFIX))
+        [first_epoch] = controller.read(RangeRequest(key=keys.EPOCH)).kvs
     time.sleep(1)  # etcd writes new data to the database's file ten times a second
     member.kill()
 
@@ -128,4 +130,5 @@ def test_epoch_begins_with_data_that_have_users(member):
     first_member = FirstMember("etcd0", "https://etcd0:2380", "token")
     with run_standalone(member.data_dir, first_member, identity) as etcd:
         [total], epoch = etcd.read_prefix("n/"), etcd.read("epoch")
-    assert (total.value, epoch) == (b"1", b"2 1 1 %d" % total.mod_revision)
+    count_epoch = parse_epoch(first_epoch.value).count_epoch
+    assert (total.value, epoch) == (b"1", b"2 %d 1 %d" % (count_epoch, total.mod_revision))
