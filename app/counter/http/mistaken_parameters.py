@@ -136,7 +136,7 @@ def _parameter_in_body(body: bytes, content_type: str) -> str | None:
     options = content.get("params") if isinstance(content, dict) else None
     for fields in (content, options):
         if isinstance(fields, dict):
-            numbers = {name.lower() for name, value in fields.items() if _is_whole_number(value)}
+            numbers: set[str] = {name.lower() for name, value in fields.items() if _is_whole_number(value)}
             if "by" in numbers:
                 return "by"
             # Many webhooks have a `limit` or an `above` among other fields.
