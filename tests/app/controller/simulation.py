@@ -233,8 +233,7 @@ class World:
         self.revision, self.flaws = 1, {}  # of the StatefulSet; the flaws by revision
         self.expired_revisions = set()
         self.scale_count = 0
-        self.has_had_copies = False  # whether volumes were ever restored
-        self.newest_copy = None  # the version of the newest data on restored volumes
+        self.newest_copy = None  # epoch and revision of the newest data on restored volumes, if there are any
         self.corrupt_member = None  # the only member with wrong data, if no other has lost data since
         self.all_controllers = []  # also those that hang permanently
         self.controllers = [self.new_controller(), self.new_controller()]
@@ -439,7 +438,7 @@ class World:
 
     def check_copies(self, decision):
         """Check that no other change of a claim passes for a restored volume."""
-        if "restored from copies" in decision.message and not self.has_had_copies:
+        if "restored from copies" in decision.message and not self.newest_copy:
             raise ViolationError("the controller takes a volume for a restored one")
 
     def check_spreading(self, others, decision, facts):
@@ -899,7 +898,6 @@ def _restore_volumes(world, rng):
     If all are restored, the record and backup's volume may be old copies, too.
     """
     world.event_counts["restore volumes"] += 1
-    world.expired_revisions = set()
     _update_record(world)
     old_record, old_backup, members = world.record, world.backup, world.members[: world.members_wanted]
     copies = {}
@@ -914,7 +912,7 @@ def _restore_volumes(world, rng):
     if len(copies) == len(members) and rng.random() < 0.5:
         world.write(old_record)
         world.backup, world.controllers = rng.choice([old_backup, None]), [world.new_controller()]
-    world.has_had_copies, world.bucket.is_readable = True, rng.random() < 0.5
+    world.bucket.is_readable = rng.random() < 0.5
     world.newest_copy = max((data_dir.epoch, data_dir.revision) for data_dir, _ in copies.values())
     world.miss_rate = rng.choice([0, 0.2])
     faults = ("toggle reachability", "toggle backup", "new controller", "kill a seed", "replace pods")
