@@ -33,6 +33,7 @@ class Backup(pulumi.ComponentResource):
     start.
 
     Attributes:
+        service: The Service, which Pulumi creates once backup is ready.
         url: The URL at which members and the controller reach it.
     """
 
@@ -54,7 +55,7 @@ class Backup(pulumi.ComponentResource):
             ),
             opts=pulumi.ResourceOptions(parent=self, custom_timeouts=rollout_timeouts()),
         )
-        core.Service(
+        self.service = core.Service(
             Workload.BACKUP,
             metadata=shared.metadata(_LABELS, Workload.BACKUP),
             spec=core.ServiceSpecArgs(selector=Workload.BACKUP.own_pods, ports=service_ports(**_PORTS)),

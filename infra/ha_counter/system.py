@@ -69,7 +69,9 @@ def deploy(settings: HaCounterArgs, parent: pulumi.Resource | None = None) -> di
             backup = Backup(shared, endpoints, settings["snapshot_claim"] or make_claim(shared))
     controller = Controller(shared, endpoints, backup)
     etcd = EtcdCluster(shared, controller, backup)
-    namespace_name.apply(lambda name: warn_until_deployed(etcd.stateful_set, settings, name))
+    # Until backup is deployed, the controller would only advise people to repair it.
+    after_backup = backup.service.urn.apply(lambda _: namespace_name) if backup else namespace_name
+    after_backup.apply(lambda name: warn_until_deployed(etcd.stateful_set, settings, name))
     # The members' placement is known once they run.
     etcd.stateful_set.urn.apply(lambda _: resolved(settings, warn_about_placement))
     counter = Counter(shared, endpoints, etcd)
