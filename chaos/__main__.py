@@ -1,19 +1,22 @@
 """Inject one fault after another while fifty clients increment, and check the values that they received.
 
 It runs on a local cluster with three zones, which it creates and destroys. Members of etcd and replicas crash, hang and
-are restarted, nodes and zones are cut off, volumes are lost, data are damaged, and members are added and removed.
+are restarted, nodes and zones are cut off, volumes are lost, data are damaged, and members are added and removed. At
+last, the whole deployment is lost, and continues from a bucket.
 
 After each fault it prints how long it took until all was healthy again, the longest time without a value, the number of
 failed requests, and how many seconds of returned values were lost. The goals are in parentheses. It fails if a goal is
-missed, or if the count is not exact. All faults take 20 minutes.
+missed, or if the count is not exact. All faults take 30 minutes.
 """
 
 import argparse
 import sys
+from contextlib import ExitStack
 from datetime import datetime
 from pathlib import Path
 
 from chaos import picture
+from chaos.cluster_loss import with_bucket
 from chaos.experiment import CLIENTS, KEYED_CLIENTS, Episode, run_episode
 from chaos.faults import FAULTS
 from chaos.history import answered
@@ -59,12 +62,15 @@ def _run(arguments: argparse.Namespace) -> None:
     if unknown := set(names) - known.keys():
         raise CommandError(f"--faults: no fault {', '.join(map(repr, unknown))}; choose from {', '.join(known)}")
     episodes: list[Episode] = []
-    with temporary_system("ha-counter-chaos", arguments.nodes) as system:
+    with temporary_system("ha-counter-chaos", arguments.nodes) as deployed, ExitStack() as bucket:
+        system = deployed
         system.wait_until_healthy()
         print(
             "\n| fault (goals) | lasts, s | gap, s | errors | lost, s | count |\n|---|---|---|---|---|---|", flush=True
         )
         for name in names:
+            if known[name].needs_bucket and system.bucket is None:
+                system = bucket.enter_context(with_bucket(system))
             episode = run_episode(system, known[name], arguments.keyed)
             episodes.append(episode)
             cells = [episode.fault.title, *map(str, episode.measurements), "; ".join(episode.problems) or "exact"]

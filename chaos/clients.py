@@ -27,14 +27,22 @@ _REQUESTS_PER_CONNECTION = 100
 
 @contextmanager
 def incrementing(
-    system: System, clients: int, *, keyed: int = 0, path: str = "/increment", timeout: float = REQUEST_TIMEOUT
+    system: System,
+    clients: int,
+    *,
+    keyed: int = 0,
+    path: str = "/increment",
+    above: int | None = None,
+    timeout: float = REQUEST_TIMEOUT,
 ) -> Iterator[list[Answer]]:
     """Run clients that increment without pause while the block runs. Yields a list that gets all their answers.
 
     `keyed`: how many of them use Idempotency-Keys. These repeat each request until it has a value, and then once more.
+    `above`: with this number, the others send `?above=` with it, or with the highest value that any of them has got.
     `timeout`: seconds after which a client gives up a request.
     """
     answers: list[Answer] = []
+    highest = [above or 0] * clients  # each client writes only its own item
     finished = threading.Event()
 
     def run_client(number: int) -> None:
@@ -45,7 +53,8 @@ def incrementing(
                 for _ in range(2):
                     _increment_with_key(client, increment, answers)
             else:
-                answer, _ = client.increment_once(increment)
+                answer, _ = client.increment_once(increment, query="" if above is None else f"?above={max(highest)}")
+                highest[number] = max(highest[number], answer.value)
                 answers.append(answer)
                 if not answer.value:
                     finished.wait(_BACKOFF)
@@ -92,7 +101,9 @@ class _Client:
         self._headers = system.headers
         self._requests = 0
 
-    def increment_once(self, increment: str, headers: Mapping[str, str] | None = None) -> tuple[Answer, int]:
+    def increment_once(
+        self, increment: str, headers: Mapping[str, str] | None = None, query: str = ""
+    ) -> tuple[Answer, int]:
         """Send one request. Return its answer and the HTTP status, which is 0 if there was no response."""
         sent_at, status, value, epoch = time.monotonic(), 0, 0, 0
         may_count = False  # nothing has been sent yet
@@ -100,7 +111,7 @@ class _Client:
             if self._connection.sock is None:
                 self._connection.connect()
             may_count = True
-            self._connection.request("GET", self._path, headers={**self._headers, **(headers or {})})
+            self._connection.request("GET", self._path + query, headers={**self._headers, **(headers or {})})
             response = self._connection.getresponse()
             status, body = response.status, response.read()
             if status == http.client.OK:

@@ -2,6 +2,7 @@
 
 import json
 import time
+from collections import Counter
 from dataclasses import dataclass, replace
 
 from chaos.clients import incrementing
@@ -26,6 +27,9 @@ ORDERS_BY = 3
 # Other clients compete for a limited number of tickets. Each increment has an Idempotency-Key.
 TICKETS = "tickets"
 TICKETS_FOR_SALE = 1000
+
+# Three more clients store invoice numbers, and send the highest one as `above`. They must never get one twice.
+INVOICES = "invoices"
 
 
 @dataclass(frozen=True)
@@ -67,10 +71,12 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
     system.wait_until_settled()
     before, orders_before = system.fetch_total(), system.fetch_total(f"/fetch/{ORDERS}")
     tickets_before = system.fetch_total(f"/fetch/{TICKETS}")
+    invoices_before = system.fetch_total(f"/fetch/{INVOICES}")
     limit = tickets_before + TICKETS_FOR_SALE
     with (
         incrementing(system, 5, keyed=5, path=f"/increment/{TICKETS}?limit={limit}") as tickets,
         incrementing(system, 3, keyed=1, path=f"/increment/{ORDERS}?by={ORDERS_BY}") as orders,
+        incrementing(system, 3, path=f"/increment/{INVOICES}", above=invoices_before) as invoices,
         incrementing(system, CLIENTS, keyed=keyed) as answers,
     ):
         wait_for("increments before the fault", lambda: len(answered(answers)) > INCREMENTS_AROUND_FAULT)
@@ -80,6 +86,7 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
         recovered_at = time.monotonic()
         enough = max(MIN_INCREMENTS, len(answered(answers)) + INCREMENTS_AROUND_FAULT)
         wait_for("increments after the fault", lambda: len(answered(answers)) > enough)
+        wait_for("an invoice after the fault", lambda: any(one.sent_at > recovered_at for one in answered(invoices)))
     verdict = examine(answers, before, system.fetch_total())
     orders_with_amount = [replace(answer, by=ORDERS_BY) for answer in orders]
     orders_verdict = examine(orders_with_amount, orders_before, system.fetch_total(f"/fetch/{ORDERS}"))
@@ -90,10 +97,14 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
         *(f"{ORDERS}: {problem}" for problem in orders_verdict.problems),
         *(f"{TICKETS}: {problem}" for problem in tickets_verdict.problems),
         *([f"{TICKETS}: {tickets_after} are sold, but only {limit} were for sale"] if tickets_after > limit else []),
+        *_repeated_invoices(invoices, invoices_before),
         *_differences(system),
     ]
-    if not fault.max_lost and len({answer.count_epoch for answer in answered(answers)}) > 1:
+    has_new_epoch = len({answer.count_epoch for answer in answered(answers)}) > 1
+    if has_new_epoch and not fault.max_lost:
         problems.append("another count epoch began")
+    if fault.needs_bucket and not has_new_epoch:
+        problems.append("no new count epoch began")
     lost_at = [answer.ended_at for answer in verdict.lost]
     measurements = [
         Measurement(recovered_at - started_at, fault.max_seconds),
@@ -102,6 +113,13 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
         Measurement(max(lost_at, default=0) - min(lost_at, default=0), fault.max_lost),
     ]
     return Episode(fault, started_at, recovered_at, answers, problems, measurements)
+
+
+def _repeated_invoices(invoices: list[Answer], before: int) -> list[str]:
+    """Return a problem if a number was returned twice, even in different count epochs. `before` were used earlier."""
+    uses = Counter(answer.value for answer in answered(invoices))
+    repeated = sorted(value for value, times in uses.items() if times > 1 or value <= before)
+    return [f"{INVOICES}: {len(repeated)} numbers were returned again, first {repeated[0]}"] if repeated else []
 
 
 def _differences(system: System) -> list[str]:

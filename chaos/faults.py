@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from chaos import processes
+from chaos.cluster_loss import MAX_LOST, lose_cluster, lose_cluster_after_outage
 from chaos.damage import lower_total
 from chaos.system import Pod, System
 from local.layout import Node
@@ -34,6 +35,7 @@ class Fault:
     max_errors: int | None = None  # requests that fail
     max_seconds: float | None = None  # until all is healthy again
     max_lost: float = 0.0  # seconds of returned values that are lost; 0: the count epoch must stay
+    needs_bucket: bool = False  # whether only a bucket keeps the count, so that a new count epoch must begin
 
 
 def leader(system: System) -> Pod:
@@ -247,5 +249,13 @@ FAULTS = (
         lambda it: lose_volumes(it, it.pods("etcd"), it.pods("counter")),
         max_gap=60,
         max_lost=1,
+    ),
+    *(
+        Fault(name, title, inject, max_gap=None, max_lost=MAX_LOST, needs_bucket=True)
+        for name, title, inject in (
+            ("cluster-lost", "both namespaces are lost", lose_cluster),
+            ("cluster-lost-again", "both namespaces are lost again", lose_cluster),
+            ("cluster-lost-after-outage", "bucket away for 5 min, then all is lost", lose_cluster_after_outage),
+        )
     ),
 )

@@ -28,6 +28,20 @@ def stopped(system: System, *pods: Pod) -> Iterator[None]:
         _signal(processes, signal.SIGCONT)
 
 
+@contextmanager
+def crashed(system: System, *pods: Pod) -> Iterator[None]:
+    """Stop the processes of pods at one moment, and kill them after the block. Raises CommandError if a pod has none.
+
+    Meanwhile, Kubernetes can neither restart them nor have them end in an orderly way.
+    """
+    processes = [process for pod in pods for process in of_pod(system, pod)]
+    try:
+        _signal(processes, signal.SIGSTOP)
+        yield
+    finally:
+        _signal(processes, signal.SIGKILL)
+
+
 def of_pod(system: System, pod: Pod) -> list[int]:
     """Return the IDs of the processes in a pod's containers, without the one that only holds the pod's namespaces."""
     processes = []

@@ -7,12 +7,14 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 from typing import Any
 
 import requests
 
 from ha_counter.objects import is_part_of_counter, selector_of
 from local.cluster import binaries
+from local.garage import Garage
 from local.layout import DEFAULT_SIZE, Layout, find_or_create
 from ops import stack_config
 from ops.target import Target, local_target
@@ -29,12 +31,21 @@ Pod = dict[str, Any]
 
 
 @dataclass(frozen=True)
+class Bucket:
+    """The server of a deployment's bucket, and a copy of the project in which the stack has the bucket's settings."""
+
+    server: Garage
+    project: Path
+
+
+@dataclass(frozen=True)
 class System:
     """The counter that runs at a target, with its node port. Requests have `token`, unless it is empty."""
 
     target: Target
     port: int
     token: str = field(default="", repr=False)
+    bucket: Bucket | None = None
 
     @property
     def layout(self) -> Layout:

@@ -21,7 +21,7 @@ from tools.waiting import wait_for
 CLUSTER = "ha-counter-test"
 
 # The order of the files. The first ones always run. After MINUTES, no test of the others begins.
-ALWAYS = ("test_walk_through", "test_losses", "test_command")
+ALWAYS = ("test_walk_through", "test_losses", "test_command", "test_cluster_loss")
 AS_TIME_ALLOWS = (
     *("test_up_again", "test_upgrades", "test_placement", "test_access", "test_neighbors", "test_clients"),
     *("test_page", "test_manifests"),

@@ -1,0 +1,114 @@
+"""The loss of the whole deployment, after which only the copy in a bucket has the count."""
+
+import json
+import random
+import shutil
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+
+import yaml
+
+from chaos import processes
+from chaos.system import Bucket, System
+from local.garage import BUCKET, REGION, running_garage
+from ops.stack_config import PROJECT, PROJECT_FOLDER, read_stack_file
+from tools import commands, files
+from tools.waiting import TIMEOUT, wait_for
+
+# Seconds of increments that may be lost with the deployment.
+MAX_LOST = 10.0
+
+# Seconds for which clients count before the loss. That is longer than MAX_LOST, or else losing all of their increments
+# would meet the goal. The time varies, so that the loss comes at any moment between two uploads.
+_COUNTING_TIME = (12.0, 15.0)
+
+
+@contextmanager
+def with_bucket(system: System) -> Iterator[System]:
+    """Give the deployment a new bucket while the block runs. Raises CommandError.
+
+    The bucket's server runs on this machine, outside the cluster.
+    """
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        running_garage(Path(folder, "garage"), str(system.layout.gateway)) as server,
+    ):
+        settings = {
+            "offsiteUrl": f"s3://{BUCKET}/chaos",
+            "offsiteEndpoint": server.endpoint,
+            "offsiteRegion": REGION,
+            "offsiteAccessKeyId": server.access_key_id,
+            "offsiteSecretAccessKey": server.secret_access_key,
+        }
+        project = _copy_project(Path(folder, "project"), system.target.config.stack, settings)
+        _deploy(system, project)
+        _wait_for_copy(system)
+        yield replace(system, bucket=Bucket(server, project))
+        _deploy(system, PROJECT_FOLDER)
+
+
+def _copy_project(copy: Path, stack: str, settings: dict[str, str]) -> Path:
+    """Return a copy of the project in which a stack has more settings."""
+    shutil.copytree(PROJECT_FOLDER, copy, ignore=shutil.ignore_patterns(".git", ".venv", "*_cache", "__pycache__"))
+    (copy / ".venv").symlink_to(PROJECT_FOLDER / ".venv")
+    content = read_stack_file(stack)
+    content["config"] |= {f"{PROJECT}:{key}": value for key, value in settings.items()}
+    files.write(copy / f"Pulumi.{stack}.yaml", yaml.safe_dump(content))
+    return copy
+
+
+def _deploy(system: System, project: Path) -> None:
+    """Do what `make up` does in a project's folder."""
+    options = f"--cluster={system.layout.name}", f"--stack={system.target.config.stack}"
+    commands.run([sys.executable, "-m", "ops.stack", "up", *options], cwd=project)
+
+
+def _wait_for_copy(system: System) -> None:
+    """Wait until `/status` says that the bucket has caught up."""
+
+    def is_current() -> bool:
+        offsite = system.get_json("/status")["backup"]["offsite"]
+        return bool(offsite and not offsite["problem"] and offsite["age"] is not None and offsite["age"] < MAX_LOST)
+
+    wait_for("a current copy in the bucket", is_current)
+
+
+def lose_cluster(system: System) -> None:
+    """Let clients count for a while, delete both namespaces without warning, and deploy the stack again."""
+    assert system.bucket is not None, "call this in `with_bucket`"
+    time.sleep(random.uniform(*_COUNTING_TIME))
+    _delete_namespaces(system)
+    _deploy(system, system.bucket.project)
+
+
+def lose_cluster_after_outage(system: System) -> None:
+    """Stop the bucket's server for five minutes. Lose the cluster as soon as backup says that it has caught up."""
+    assert system.bucket is not None, "call this in `with_bucket`"
+    system.bucket.server.stop()
+    time.sleep(300)
+    system.bucket.server.start()
+    _wait_for_copy(system)
+    _delete_namespaces(system)
+    _deploy(system, system.bucket.project)
+
+
+def _delete_namespaces(system: System) -> None:
+    """Delete both namespaces, and wait until their volumes are gone. No pod gets to save or upload anything more."""
+    parts = (system, system.nfs)
+    namespaces = [part.namespace for part in parts]
+    folders = [
+        Path(volume["spec"]["local"]["path"])
+        for volume in json.loads(system.kubectl("get", "pv", "--output=json"))["items"]
+        if "local" in volume["spec"] and volume["spec"]["claimRef"]["namespace"] in namespaces
+    ]
+    with processes.crashed(system, *(pod for part in parts for pod in part.pods())):
+        system.kubectl("delete", "namespace", *namespaces, "--wait=false")
+        for part in parts:
+            part.kubectl("delete", "pods", "--all", "--grace-period=0", "--force", "--wait=false")
+    system.kubectl("delete", "namespace", *namespaces, "--ignore-not-found", f"--timeout={TIMEOUT:.0f}s")
+    wait_for("the volumes' folders deleted", lambda: not any(folder.exists() for folder in folders))
