@@ -6,7 +6,7 @@ import shutil
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -14,6 +14,8 @@ from pathlib import Path
 import yaml
 
 from chaos import processes
+from chaos.clients import incrementing
+from chaos.history import Answer, answered
 from chaos.system import Bucket, System
 from local.garage import BUCKET, REGION, running_garage
 from ops.stack_config import PROJECT, PROJECT_FOLDER, read_stack_file
@@ -26,6 +28,10 @@ MAX_LOST = 10.0
 # Seconds for which clients count before the loss. That is longer than MAX_LOST, or else losing all of their increments
 # would meet the goal. The time varies, so that the loss comes at any moment between two uploads.
 _COUNTING_TIME = (12.0, 15.0)
+
+# A counter that is incremented only until the loss, so that its total afterwards is exactly the restored one. The other
+# clients may not see where their count continues, because the first requests after the loss may time out.
+_WITNESS = "witness"
 
 
 @contextmanager
@@ -78,23 +84,30 @@ def _wait_for_copy(system: System) -> None:
     wait_for("a current copy in the bucket", is_current)
 
 
-def lose_cluster(system: System) -> None:
-    """Let clients count for a while, delete both namespaces without warning, and deploy the stack again."""
+def lose_cluster(system: System, outage: float = 0) -> float:
+    """Delete both namespaces without warning, and deploy the stack again. Return how many seconds of values are lost.
+
+    `outage`: seconds for which the bucket is away before that. The loss follows as soon as backup has caught up.
+    """
     assert system.bucket is not None, "call this in `with_bucket`"
-    time.sleep(random.uniform(*_COUNTING_TIME))
-    _delete_namespaces(system)
+    with incrementing(system, 1, path=f"/increment/{_WITNESS}") as answers:
+        if outage:
+            system.bucket.server.stop()
+            time.sleep(outage)
+            system.bucket.server.start()
+            _wait_for_copy(system)
+        else:
+            time.sleep(random.uniform(*_COUNTING_TIME))
+        _delete_namespaces(system)
     _deploy(system, system.bucket.project)
+    restored = wait_for("the restored total", lambda: system.get_json(f"/fetch/{_WITNESS}"))
+    return seconds_lost(answered(answers), restored["value"])
 
 
-def lose_cluster_after_outage(system: System) -> None:
-    """Stop the bucket's server for five minutes. Lose the cluster as soon as backup says that it has caught up."""
-    assert system.bucket is not None, "call this in `with_bucket`"
-    system.bucket.server.stop()
-    time.sleep(300)
-    system.bucket.server.start()
-    _wait_for_copy(system)
-    _delete_namespaces(system)
-    _deploy(system, system.bucket.project)
+def seconds_lost(values: Sequence[Answer], restored_total: int) -> float:
+    """Return the time from the last of a client's values that a restored total includes to the last of all."""
+    kept = [answer for answer in values if answer.value <= restored_total]
+    return values[-1].ended_at - (kept[-1].ended_at if kept else values[0].sent_at)
 
 
 def _delete_namespaces(system: System) -> None:

@@ -81,7 +81,7 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
     ):
         wait_for("increments before the fault", lambda: len(answered(answers)) > INCREMENTS_AROUND_FAULT)
         started_at = time.monotonic()
-        fault.inject(system)
+        known_loss = fault.inject(system) or 0.0
         system.wait_until_healthy()
         recovered_at = time.monotonic()
         enough = max(MIN_INCREMENTS, len(answered(answers)) + INCREMENTS_AROUND_FAULT)
@@ -110,7 +110,7 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
         Measurement(recovered_at - started_at, fault.max_seconds),
         Measurement(longest_gap(answers), fault.max_gap),
         Measurement(len(answers) - len(answered(answers)), fault.max_errors),
-        Measurement(max(lost_at, default=0) - min(lost_at, default=0), fault.max_lost),
+        Measurement(max(known_loss, max(lost_at, default=0) - min(lost_at, default=0)), fault.max_lost),
     ]
     return Episode(fault, started_at, recovered_at, answers, problems, measurements)
 

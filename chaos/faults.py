@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from chaos import processes
-from chaos.cluster_loss import MAX_LOST, lose_cluster, lose_cluster_after_outage
+from chaos.cluster_loss import MAX_LOST, lose_cluster
 from chaos.damage import lower_total
 from chaos.system import Pod, System
 from local.layout import Node
@@ -30,7 +30,7 @@ class Fault:
 
     name: str  # on the command line
     title: str  # in the results
-    inject: Callable[[System], None]  # returns when the fault is over
+    inject: Callable[[System], float | None]  # returns when the fault is over, with the seconds lost if it knows them
     max_gap: float | None  # seconds from one value to the next
     max_errors: int | None = None  # requests that fail
     max_seconds: float | None = None  # until all is healthy again
@@ -255,7 +255,7 @@ FAULTS = (
         for name, title, inject in (
             ("cluster-lost", "both namespaces are lost", lose_cluster),
             ("cluster-lost-again", "both namespaces are lost again", lose_cluster),
-            ("cluster-lost-after-outage", "bucket away for 5 min, then all is lost", lose_cluster_after_outage),
+            ("cluster-lost-after-outage", "bucket away for 5 min, then all is lost", partial(lose_cluster, outage=300)),
         )
     ),
 )

@@ -7,7 +7,9 @@ from unittest.mock import Mock
 import pytest
 
 from chaos import __main__ as command
-from chaos.experiment import Episode, Measurement
+from chaos.cluster_loss import seconds_lost
+from chaos.experiment import Episode, Measurement, _repeated_invoices
+from chaos.history import Answer
 from tools.errors import CommandError
 
 
@@ -28,3 +30,35 @@ def test_chaos_fails_if_inexact_or_goal_missed(tmp_path, monkeypatch, problems, 
     monkeypatch.setattr(command, "RESULTS", tmp_path)
     with nullcontext() if is_success else pytest.raises(CommandError, match="a goal was missed: leader-killed"):
         command._run(Namespace(faults="leader-killed", keyed=5, nodes=3, name="test"))
+
+
+def test_losses_in_a_row_share_one_bucket(tmp_path, monkeypatch):
+    buckets = []
+
+    def run_episode(system, fault, _keyed):
+        buckets.append(system.bucket)
+        return Episode(fault, 0, 1, [], [], [])
+
+    monkeypatch.setattr(command, "run_episode", run_episode)
+    monkeypatch.setattr(command, "temporary_system", lambda *_: nullcontext(Mock(bucket=None)))
+    monkeypatch.setattr(command, "with_bucket", lambda _: nullcontext(Mock()))
+    monkeypatch.setattr(command, "picture", Mock())
+    monkeypatch.setattr(command, "RESULTS", tmp_path)
+    command._run(Namespace(faults="leader-killed,cluster-lost,cluster-lost-again", keyed=5, nodes=3, name="test"))
+
+    assert buckets[0] is None
+    assert buckets[1] is buckets[2] is not None
+
+
+@pytest.mark.parametrize(("restored_total", "seconds"), [(13, 0), (12, 4), (11, 6), (0, 7)])
+def test_loss_lasts_from_last_kept_value(restored_total, seconds):
+    values = [Answer("a", 0, 1, 11), Answer("b", 1, 3, 12), Answer("c", 3, 7, 13)]
+
+    assert seconds_lost(values, restored_total) == seconds
+
+
+@pytest.mark.parametrize(("value", "is_repeated"), [(8, False), (7, True), (5, True)])
+def test_invoice_must_be_new_in_any_count_epoch(value, is_repeated):
+    invoices = [Answer("a", 0, 1, 7, count_epoch=1), Answer("b", 1, 2), Answer("c", 2, 3, value, count_epoch=2)]
+
+    assert bool(_repeated_invoices(invoices, before=5)) == is_repeated
