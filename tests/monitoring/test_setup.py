@@ -25,6 +25,7 @@ QUERY_TIMES = (601, 614, 631, 659)
 GAUGES = {
     "up": 1,
     "backup_log_lag_seconds": 0,
+    "backup_offsite_age_seconds": 3,
     "backup_snapshot_age_seconds": 10,
     "backup_volume_free_bytes": 900,
     "backup_volume_size_bytes": 1000,
