@@ -1,8 +1,8 @@
 """Inject one fault after another while fifty clients increment, and check the values that they received.
 
 It runs on a local cluster with three zones, which it creates and destroys. Members of etcd and replicas crash, hang and
-are restarted, nodes and zones are cut off, volumes are lost, data are damaged, and members are added and removed. At
-last, the whole deployment is lost, and continues from a bucket.
+are restarted, nodes and zones are cut off, volumes are lost, data are damaged, and members are added and removed. In
+the end, the whole deployment is lost, and continues from a bucket.
 
 After each fault it prints how long it took until all was healthy again, the longest time without a value, the number of
 failed requests, and how many seconds of returned values were lost. The goals are in parentheses. It fails if a goal is

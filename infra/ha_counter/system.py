@@ -70,8 +70,8 @@ def deploy(settings: HaCounterArgs, parent: pulumi.Resource | None = None) -> di
     controller = Controller(shared, endpoints, backup)
     etcd = EtcdCluster(shared, controller, backup)
     # Until backup is deployed, the controller would only advise people to repair it.
-    after_backup = backup.service.urn.apply(lambda _: namespace_name) if backup else namespace_name
-    after_backup.apply(lambda name: warn_until_deployed(etcd.stateful_set, settings, name))
+    after_backup = pulumi.Output.all(namespace_name, backup.service.urn if backup else None)
+    _: pulumi.Output[None] = after_backup.apply(lambda both: warn_until_deployed(etcd.stateful_set, settings, both[0]))
     # The members' placement is known once they run.
     etcd.stateful_set.urn.apply(lambda _: resolved(settings, warn_about_placement))
     counter = Counter(shared, endpoints, etcd)
