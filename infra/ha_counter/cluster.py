@@ -25,6 +25,17 @@ _FIXED = {
     "snapshotStorageClass": "Kubernetes does not change the volumes of a StatefulSet",
 }
 
+# The ways to other values that keep the count: for the members' volumes, and for all other settings.
+_MEMBER_VOLUME_KEYS = {"etcdStorage", "etcdStorageClass"}
+_REPLACE_MEMBERS = (
+    "run `pulumi destroy` or `make down`, which keep the volumes, deploy again, and run `ha-counter replace-member N` "
+    "for each member (docs/operations.md#other-volumes-for-the-members)"
+)
+_MOVE_COUNT = (
+    "move it to a new stack with `ha-counter export FILE` and `ha-counter restore --file FILE` "
+    "(docs/operations.md#moving-to-another-cluster)"
+)
+
 
 def verified_context(
     settings: HaCounterArgs, inspection: pulumi.Output[Inspection], parent: pulumi.Resource | None
@@ -88,13 +99,13 @@ def _context_if_unchanged(texts: Mapping[str, str], inspection: Inspection, *sta
     # A stack that was deployed to the current context may name one later, if that leads to its count.
     if not deployed.get("context") and inspection.has_count:
         deployed["context"] = texts["context"]
-    problems = [
-        f"{key} is {texts[key]!r}: it must stay {deployed[key]!r}, because {reason}"
-        for key, reason in _FIXED.items()
-        if texts[key] != deployed.get(key, texts[key])
-    ]
-    if problems:
-        advice = "Set the old values, or destroy the stack with its volumes, and so its count:"
+    changed = [key for key in _FIXED if texts[key] != deployed.get(key, texts[key])]
+    if changed:
+        problems = [
+            f"{key} is {texts[key]!r}: it must stay {deployed[key]!r}, because {_FIXED[key]}" for key in changed
+        ]
+        way = _REPLACE_MEMBERS if _MEMBER_VOLUME_KEYS.issuperset(changed) else _MOVE_COUNT
+        advice = f"Set the old values. To get the new ones and keep the count, {way}."
         raise pulumi.RunError("\n  ".join([f"A live stack can't be changed like this. {advice}", *problems]))
     return texts["context"]
 

@@ -40,6 +40,12 @@ def test_changed_fixed_settings_are_rejected_together(preview):
     assert made == {"pulumi:index:Stash"}
 
 
+@pytest.mark.parametrize(("key", "command"), [("etcdStorage", "replace-member N"), ("snapshotStorage", "export FILE")])
+def test_refusal_names_a_way_that_keeps_the_count(key, command):
+    with pytest.raises(CommandError, match=f"keep the count, .*`ha-counter {command}`"):
+        run_program({**dev_config(), key: "9Gi"}, stashed=FIRST)
+
+
 @pytest.mark.parametrize("preview", [True, False])
 def test_unknown_context_is_rejected_and_not_remembered(preview, tmp_path):
     kubeconfig, registered = tmp_path / "config", []
