@@ -279,7 +279,7 @@ def test_bucket_without_usable_snapshot_is_not_empty(running, start, objects, sp
     ("mistake", "reason", "detail"),
     [
         ({"offsite_secret_access_key": "0" * 64}, "the keys are refused", "Invalid signature"),
-        ({"offsite_url": "s3://numbres/prod"}, "the bucket does not exist", "Create it, or correct offsiteUrl"),
+        ({"offsite_url": "s3://figures/prod"}, "the bucket does not exist", "Create it, or correct offsiteUrl"),
         ({"offsite_region": "us-east-1"}, "the bucket refuses a request", "Check offsiteRegion"),
     ],
 )
