@@ -15,7 +15,7 @@ from statistics import median
 
 from bench.baselines import standalone_counter
 from bench.load import run_load
-from local.garage import BUCKET, REGION, running_garage
+from local.garage import running_garage
 from ops.stack_config import PROJECT_FOLDER
 from service import web
 from tools import etcd_programs
@@ -36,14 +36,7 @@ def measure_offsite(seconds: int) -> float:
         running_garage(Path(folder, "garage")) as garage,
         standalone_counter(_PORT) as endpoints,
     ):
-        bucket = {
-            "OFFSITE_URL": f"s3://{BUCKET}",
-            "OFFSITE_ENDPOINT": garage.endpoint,
-            "OFFSITE_REGION": REGION,
-            "OFFSITE_ACCESS_KEY_ID": garage.access_key_id,
-            "OFFSITE_SECRET_ACCESS_KEY": garage.secret_access_key,
-            "OFFSITE_OWNER": "ha-counter/bench",
-        }
+        bucket = garage.backup_variables()
         for number in range(1, ROUNDS + 1):
             rates = {}
             for has_bucket in sorted((False, True), reverse=number % 2 == 0):  # neither always has the rested machine

@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from obstore.store import S3Store
+
 from tools import conda_forge
 from tools.commands import run
 from tools.ports import LOCALHOST
@@ -32,6 +34,11 @@ api_bind_addr = "{address}"
 """
 
 
+def install() -> Path:
+    """Return the path of the program. Downloads it if it is not in the cache. Raises CommandError."""
+    return conda_forge.install(["garage"], lambda _: None) / "garage"
+
+
 class Garage:
     """A server that keeps its data in a folder. All methods raise CommandError.
 
@@ -43,7 +50,7 @@ class Garage:
 
     def __init__(self, folder: Path, host: str) -> None:
         """`host` is the IP address on which the S3 API listens."""
-        self._program = conda_forge.install(["garage"], lambda _: None) / "garage"
+        self._program = install()
         self._folder = folder
         self._process: subprocess.Popen[bytes] | None = None
         with socket.create_server((host, 0)) as api, socket.create_server((LOCALHOST, 0)) as rpc:
@@ -84,9 +91,28 @@ class Garage:
         """Run a command of `garage`, and return its output."""
         return run([self._program, f"--config={self._config}", *arguments])
 
-    def create_bucket(self, name: str) -> None:
-        self.run("bucket", "create", name)
-        self.run("bucket", "allow", "--read", "--write", name, "--key", self.access_key_id)
+    def client(self, prefix: str | None = None) -> S3Store:
+        """Return a client of BUCKET, or of the objects with this prefix."""
+        return S3Store(
+            BUCKET,
+            prefix=prefix,
+            endpoint=self.endpoint,
+            region=REGION,
+            access_key_id=self.access_key_id,
+            secret_access_key=self.secret_access_key,
+            client_options={"allow_http": True},
+        )
+
+    def backup_variables(self) -> dict[str, str]:
+        """Return the environment variables with which backup uses BUCKET."""
+        return {
+            "OFFSITE_URL": f"s3://{BUCKET}",
+            "OFFSITE_ENDPOINT": self.endpoint,
+            "OFFSITE_REGION": REGION,
+            "OFFSITE_ACCESS_KEY_ID": self.access_key_id,
+            "OFFSITE_SECRET_ACCESS_KEY": self.secret_access_key,
+            "OFFSITE_OWNER": "ha-counter/dev",
+        }
 
 
 @contextmanager
@@ -99,7 +125,8 @@ def running_garage(folder: Path, host: str = LOCALHOST) -> Iterator[Garage]:
         garage.run("layout", "assign", "--zone=here", "--capacity=10G", node)
         garage.run("layout", "apply", "--version=1")
         garage.run("key", "import", "--yes", garage.access_key_id, garage.secret_access_key)
-        garage.create_bucket(BUCKET)
+        garage.run("bucket", "create", BUCKET)
+        garage.run("bucket", "allow", "--read", "--write", BUCKET, "--key", garage.access_key_id)
         yield garage
     finally:
         garage.stop()

@@ -28,6 +28,12 @@ from member.messages import ASIDE_DATA, OWN_DATA, UNKNOWN_REVISION, Begin, DataV
 # old when its epoch ends.
 REVISION_BUMP = 1_000_000_000
 
+# Backup also refuses to answer while it reads its volume or its bucket, which may take minutes.
+_NO_BACKUP = (
+    "backup does not answer, or is still loading its data: `ha-counter snapshots` says which. "
+    "Only if it can't be repaired,"
+)
+
 
 class _EpochSource(NamedTuple):
     """Data with which an epoch may begin, and their name for `Begin.source`. Without a name, there are none."""
@@ -261,8 +267,7 @@ def _blocking_reason(situation: _Situation, source: _EpochSource) -> str:
         )
     if source.name:
         may_begin = backup is not None or situation.request is not None
-        hint_without_backup = "Repair it, or, to go on without it, run `ha-counter restore latest`"
-        return "" if may_begin else f"backup does not answer, and may have newer data. {hint_without_backup}"
+        return "" if may_begin else f"{_NO_BACKUP} to go on without its data, run `ha-counter restore latest`"
     hint_without_data = "to go on without these data, run `ha-counter restore --empty --count continue`"
     # Members that were removed from etcd's list may have a volume, but no pod.
     if not_answering := situation.not_answering | (
@@ -271,7 +276,7 @@ def _blocking_reason(situation: _Situation, source: _EpochSource) -> str:
         missing = f"no answer from {pod_names(not_answering)}, which may have data"
         return f"{missing}. Bring back what is missing, or, {hint_without_data}"
     if backup is None:
-        return f"backup does not answer, and may have data. Repair it, or, {hint_without_data}"
+        return f"{_NO_BACKUP} {hint_without_data}"
     if backup.bucket.may_have_count:
         problem = backup.bucket.problem.rstrip(".") or "backup is reading it"
         return f"the bucket may have a count: {problem}. Or, {hint_without_data}"

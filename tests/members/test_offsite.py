@@ -38,15 +38,7 @@ def garage(tmp_path):
 @pytest.fixture
 def objects(garage):
     """Return the objects of the deployment under test, as people see them."""
-    return S3Store(
-        BUCKET,
-        prefix="prod",
-        endpoint=garage.endpoint,
-        region=REGION,
-        access_key_id=garage.access_key_id,
-        secret_access_key=garage.secret_access_key,
-        client_options={"allow_http": True},
-    )
+    return garage.client("prod")
 
 
 @pytest.fixture

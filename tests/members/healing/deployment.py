@@ -294,8 +294,9 @@ class Deployment:
         self.start_backup()
         self.start_controller()
 
-    def start_backup(self):
+    def start_backup(self, **variables):
         environment = {
+            **variables,
             "ETCD_ENDPOINTS": ",".join(f"http://etcd{member}:2379" for member in range(3)),
             "MY_POD_NAME": "backup",
             "MY_POD_IP": _HOST,
@@ -343,6 +344,14 @@ class Deployment:
             return (
                 bool(overview["newest"] and complete_at) and datetime.fromisoformat(complete_at).timestamp() >= moment
             )
+        return False
+
+    def has_uploaded(self, moment):
+        """Return whether the bucket has all increments up to a moment, which is given as by `time.time`."""
+        with suppress(WebError):
+            asked_at = time.time()
+            age = json.loads(call(f"{_BACKUP_URL}/snapshots", 5.0))["offsite"]["age"]
+            return age is not None and asked_at - age >= moment
         return False
 
     def controller_message(self):

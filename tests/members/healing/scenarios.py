@@ -24,8 +24,9 @@ from controller.facts import PREVIOUS_ETCD
 from controller.record import Record, Wish
 from etcd.errors import EtcdUnavailableError
 from etcd.member import MemberClient
+from local.garage import running_garage
 from member.data_dir import database_in
-from tests.members.cluster import wait_until
+from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.healing.deployment import PROGRAMS, Deployment, isolate
 from tests.members.healing.steps import (
     ENDPOINTS,
@@ -114,16 +115,55 @@ def volumes_and_record_lost(deployment, rng):
 def lost_deployment(deployment, rng):
     """Everything is lost, and there is no bucket. The count begins at 1 again, but in a later count epoch."""
     last = count(10)
-    deployment.stop_controller()
-    deployment.stop_backup()
-    shutil.rmtree(deployment.folder / "snapshots")
-    deployment.kubernetes.write_record(Record(), str(deployment.kubernetes.version), "")
-    lose_volumes(deployment, *range(3))
+    _lose_all_data(deployment)
     deployment.start_backup()
     deployment.start_controller()
     first = count(1)
     assert (first.value, epoch_of(deployment)) == (1, 1)
     assert first.count_epoch > last.count_epoch
+
+
+def incomplete_bucket(deployment, rng):
+    """All volumes are lost twice. The bucket lacks a piece of the journal, and then its newest snapshot."""
+    with running_garage(deployment.folder / "garage") as garage:
+        objects = garage.client()
+
+        def count_and_upload(replica, name):
+            answer, counted_at = increment(replica, name=name), time.time()
+            wait_until(lambda: deployment.has_uploaded(counted_at), "the bucket has what was counted")
+            return answer
+
+        deployment.stop_backup()
+        deployment.start_backup(**garage.backup_variables())
+        with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:
+            count_and_upload(running.replica, "invoices")
+            earlier_pieces = objects.list("journal").collect()
+            count_and_upload(running.replica, "orders")
+            lost_pieces = [piece for piece in objects.list("journal").collect() if piece not in earlier_pieces]
+            last = count_and_upload(running.replica, "invoices")
+            _lose_all_data(deployment)
+            objects.delete([piece["path"] for piece in lost_pieces])
+            deployment.start_backup(**garage.backup_variables())
+            deployment.start_controller()
+            wait_until(lambda: running.replica.count_epoch > last.count_epoch, "another count epoch begins")
+            last = count_and_upload(running.replica, "orders")
+            assert last.value == 2, "the replica has not merged what the lost piece had"
+        _lose_all_data(deployment)
+        for snapshot in objects.list("snapshots", offset="snapshots/E000002").collect():
+            objects.put(snapshot["path"], b"damaged")
+        deployment.start_backup(**garage.backup_variables())
+        deployment.start_controller()
+        assert count(1).count_epoch > last.count_epoch
+        assert (total_of(ENDPOINTS, "invoices"), total_of(ENDPOINTS, "orders"), epoch_of(deployment)) == (2, 2, 3)
+
+
+def _lose_all_data(deployment):
+    """Stop the controller and backup, and lose the record and all volumes."""
+    deployment.stop_controller()
+    deployment.stop_backup()
+    shutil.rmtree(deployment.folder / "snapshots")
+    deployment.kubernetes.write_record(Record(), str(deployment.kubernetes.version), "")
+    lose_volumes(deployment, *range(3))
 
 
 def restored_volumes(deployment, rng):
@@ -479,6 +519,7 @@ SCENARIOS = {
         volumes_lost_without_backup,
         volumes_and_record_lost,
         lost_deployment,
+        incomplete_bucket,
         restored_volumes,
         restored_volumes_and_backup,
         restored_volumes_without_controller,

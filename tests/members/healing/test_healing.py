@@ -12,6 +12,7 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
+from local import garage
 from tests.members.healing.scenarios import PREVIOUS_ETCD_MODULE, SCENARIOS
 from tools import etcd_programs
 
@@ -37,6 +38,8 @@ def test_deployment_heals_by_itself(scenario, programs):
     if os.geteuid() != 0 or shutil.which("ip") is None:
         pytest.skip("this needs root, and iproute2")
     etcd_programs.build(PREVIOUS_ETCD_MODULE)  # the isolated process below has no network to download it
+    if scenario == "incomplete_bucket":
+        garage.install()
     command = [*_ISOLATED, sys.executable, "-m", "tests.members.healing.scenarios", str(programs), scenario]
     # Not in `tmp_path`: the path of a socket in it would be too long.
     with TemporaryDirectory() as folder:
