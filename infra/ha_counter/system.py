@@ -76,6 +76,7 @@ def deploy(settings: HaCounterArgs, parent: pulumi.Resource | None = None) -> di
     etcd.stateful_set.urn.apply(lambda _: resolved(settings, warn_about_placement))
     counter = Counter(shared, endpoints, etcd)
 
+    bucket = settings["offsite_url"]
     return {
         "nodeport": counter.node_port,
         "url": counter.url,
@@ -83,6 +84,8 @@ def deploy(settings: HaCounterArgs, parent: pulumi.Resource | None = None) -> di
         "images": images.references,
         "etcdEndpoints": endpoints.urls,
         "backupUrl": backup.url if backup else "",
+        # `pulumi destroy` does not run this program, but it prints the outputs.
+        **({"bucket": pulumi.Output.concat(bucket, " (destroy leaves it as it is)")} if bucket else {}),
     }
 
 

@@ -127,3 +127,7 @@ def destinations(endpoint):
 )
 def test_backup_reaches_only_the_bucket_server(endpoint, expected):
     assert destinations(endpoint) == expected
+
+
+def test_outputs_tell_destroy_that_bucket_stays():
+    assert config_run("offsite").outputs["bucket"] == "s3://numbers/prod (destroy leaves it as it is)"
