@@ -1,4 +1,4 @@
-# Everything that people type. docs/operations.md has the variables STACK, CONTEXT, CLUSTER and ENGINE.
+# Everything that people type. docs/make.md has the variables STACK, CONTEXT, CLUSTER and ENGINE.
 PYTHON := .venv/bin/python
 
 # What a shell has for other projects does not reach this one, but for what leads to the package index.

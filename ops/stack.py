@@ -271,7 +271,7 @@ def _checked_target(target: Target) -> Target:
     members = target.kube.get(members_config(target.namespace))
     if not target.config.has_tls or members is None or members["data"]["endpoints"].startswith("https:"):
         return target
-    print("etcd goes on without TLS, as it was created; docs/security.md shows how to change that")
+    print("etcd goes on without TLS, as it was created; docs/upgrading.md shows how to change that")
     config = stack_config.load(target.config.stack, {**target.config.overrides, "etcdTls": "false"})
     return replace(target, config=config)
 

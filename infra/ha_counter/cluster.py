@@ -18,7 +18,7 @@ from ha_counter.settings import HaCounterArgs, as_text, config_key, volume_size_
 _FIXED = {
     "context": "a stack stays in its cluster",
     "namespace": "in another one the count would restart",
-    "etcdTls": "the members' URLs depend on it; docs/security.md shows how to move to TLS",
+    "etcdTls": "the members' URLs depend on it; docs/upgrading.md shows how to move to TLS",
     "etcdStorage": "Kubernetes does not change the volumes of a StatefulSet",
     "etcdStorageClass": "Kubernetes does not change the volumes of a StatefulSet",
     "snapshotStorage": "Kubernetes does not change the volumes of a StatefulSet",

@@ -27,5 +27,5 @@ def exposure_warnings(settings: HaCounterArgs) -> Iterator[str]:
     if not settings["etcd_tls"]:
         yield (
             "`etcdTls` is false, so everybody who reaches etcd or a replica's port 8081 can count without a token. "
-            "docs/security.md shows how to change to TLS"
+            "docs/upgrading.md shows how to change to TLS"
         )

@@ -36,7 +36,7 @@ def migration_hooks(settings: HaCounterArgs) -> pulumi.ResourceHookBinding:
         except Exception as error:
             raise RuntimeError(
                 f"the update strategy of StatefulSet etcd can't be migrated ({getattr(error, 'reason', error)}). "
-                "Type the `kubectl patch` that CHANGELOG.md shows, and then `pulumi up --refresh`"
+                "Type the `kubectl patch` that docs/upgrading.md shows, and then `pulumi up --refresh`"
             ) from error
 
     hook = pulumi.ResourceHook("update-strategy", migrate, pulumi.ResourceHookOptions(on_dry_run=True))
