@@ -1,4 +1,8 @@
-"""The decision, a pure function: how each member starts, and which ones etcd lists. docs/internals.md has its rules."""
+"""The decision, a pure function: how each member starts, and which ones etcd lists. docs/internals.md has its rules.
+
+`reconcile.py` decides while a quorum answers, and `bootstrap.py` otherwise. This module chooses between them, and adds
+what applies to both: updates, stops and warnings.
+"""
 
 from collections.abc import Mapping
 from dataclasses import replace

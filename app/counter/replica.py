@@ -214,14 +214,14 @@ class Replica:
         if self._stop_now.wait(_RETRY_INTERVAL):
             raise _StoppedError
 
-    def _send_to_committer(self, batch: Batch) -> BatchOutcome:
+    def _send_to_committer(self, batch: Batch) -> BatchOutcome | None:
         """Have the committer, which is the replica with the oldest receipt, commit a batch.
 
-        Raises LookupError if that is this replica, or if it is not known or not reachable.
+        Returns None if that is this replica, or if it is not known or not reachable.
         """
         address = address_in(self.epoch_state.oldest_receipt())
         if address in ("", self._address):
-            raise LookupError
+            return None
         return self._peer_client.commit(address, batch)
 
     def _read(self, read: Callable[[EpochState, Any], _Answer], queries: Collection[object]) -> _Answer:

@@ -1,5 +1,8 @@
 """The transaction that counts batches. Each batch comes from one replica, its owner.
 
+An owner has one batch at a time: it makes the next one when it knows the outcome of the last. It also has a receipt,
+which is a key on a lease. If the owner dies or hangs, the lease ends, and its batch can't be counted any more.
+
     IF the totals and the owners' receipts still have the revisions that are known, and no key has a result,
     THEN write all of them.
 
@@ -82,10 +85,14 @@ class Batch:
     increments: Sequence[Increment]
 
     @cached_property
+    def result_keys(self) -> Sequence[bytes]:
+        """The keys that get the results of the increments with an Idempotency-Key."""
+        return [each.result_key for each in self.increments if each.result_key is not None]
+
+    @cached_property
     def exclusive_keys(self) -> frozenset[bytes]:
         """The keys that this batch writes, and no other batch in the same transaction may write."""
-        result_keys = (each.result_key for each in self.increments if each.result_key is not None)
-        return frozenset((self.receipt.encode(), *result_keys))
+        return frozenset((self.receipt.encode(), *self.result_keys))
 
     @cached_property
     def counter_names(self) -> frozenset[str]:
@@ -181,12 +188,11 @@ class _Transaction:
 
     def _known_revisions(self) -> dict[bytes, int]:
         """Return the revision that each key must still have. With 0, the key must not exist."""
-        return {
-            # These include the keys of increments over their limits, as some of these keys may have results already.
-            **{key: 0 for batch in self._batches for key in batch.exclusive_keys},
-            **{batch.receipt.encode(): batch.receipt_revision for batch in self._batches},
-            **{keys.total_key(name): total.mod_revision for name, total in self._known_totals.items()},
-        }
+        receipt_revisions = {batch.receipt.encode(): batch.receipt_revision for batch in self._batches}
+        # Also those of increments over their limits, because a repeat has to get the result that it may have already.
+        absent_results = {key: 0 for batch in self._batches for key in batch.result_keys}
+        total_revisions = {keys.total_key(name): total.mod_revision for name, total in self._known_totals.items()}
+        return receipt_revisions | absent_results | total_revisions
 
     def apply_success(self, revision: int) -> dict[str, BatchOutcome]:
         """Note what was written at this revision, and return the outcomes of all batches."""

@@ -10,6 +10,7 @@ etcd or the committer returns the outcome.
 
 import logging
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 
 from aetcd.rpc import RangeRequest
 
@@ -42,9 +43,9 @@ _log = logging.getLogger(__name__)
 # blocked batch fails its whole transaction, and so delays the clients of all replicas by more than a read does.
 _CHECKED_BATCHES = 10
 
-# Sends a batch to the committer, and returns its outcome. Raises EtcdUnavailableError if the outcome is unknown, and
-# LookupError if this replica has to commit the batch itself.
-SendBatch = Callable[[Batch], BatchOutcome]
+# Sends a batch to the committer, and returns its outcome. Returns None if the batch was not sent, so that this replica
+# has to commit it itself. Raises EtcdUnavailableError if the outcome is unknown.
+SendBatch = Callable[[Batch], BatchOutcome | None]
 
 
 class CountingLoop:
@@ -154,31 +155,31 @@ class CountingLoop:
         Raises ReceiptLostError if the outcome can't be found out any more, and EtcdRefusedError if etcd refuses the
         batch.
         """
-        is_in_doubt = False
-        send = self._commit if self._commits_directly else self._send_to_committer
-        while True:
-            try:
-                outcome = send(batch)
-            except LookupError:
-                pass  # this replica is the committer, or doesn't know or can't reach it
-            except EtcdError as error:
-                if not is_in_doubt and isinstance(error, EtcdRefusedError):
-                    raise
-                if not is_in_doubt:
-                    self._metrics.doubts.inc()
-                is_in_doubt = True
-                self._wait_to_retry()
-            else:
-                if is_in_doubt and isinstance(outcome, ReceiptGone):
-                    raise ReceiptLostError
-                if is_in_doubt:
-                    self._metrics.doubts_resolved.inc()
-                return outcome
-            send = self._commit
+        try:
+            return self._send_or_commit(batch)
+        except EtcdRefusedError:
+            raise
+        except EtcdError:
+            return self._resolve_doubt(batch)
 
-    def _send_to_committer(self, batch: Batch) -> BatchOutcome:
-        outcome = self._send(batch)
+    def _send_or_commit(self, batch: Batch) -> BatchOutcome:
+        """Make the first attempt to count a batch: at the committer if that is another replica, or else here."""
+        if self._commits_directly or (outcome := self._send(batch)) is None:
+            return self._commit(batch)
         self.pacer.count_clients(len(batch.increments))
+        return outcome
+
+    def _resolve_doubt(self, batch: Batch) -> BatchOutcome:
+        """Commit a batch again until its outcome is known. Even after a refusal, an earlier attempt may count."""
+        self._metrics.doubts.inc()
+        outcome = None
+        while outcome is None:
+            self._wait_to_retry()
+            with suppress(EtcdError):
+                outcome = self._commit(batch)
+        if isinstance(outcome, ReceiptGone):
+            raise ReceiptLostError
+        self._metrics.doubts_resolved.inc()
         return outcome
 
     def _commit(self, own_batch: Batch) -> BatchOutcome:

@@ -51,18 +51,18 @@ class PeerClient:
         self._backoff = _MIN_BACKOFF
         self._backoff_until = 0.0
 
-    def commit(self, address: str, batch: Batch) -> BatchOutcome:
-        """Have the replica at HOST:PORT commit a batch. Returns the batch's outcome.
+    def commit(self, address: str, batch: Batch) -> BatchOutcome | None:
+        """Have the replica at HOST:PORT commit a batch. Returns the batch's outcome, or None if it was not sent.
 
-        Raises LookupError if the batch was not sent, and EtcdUnavailableError if the outcome is unknown.
+        Raises EtcdUnavailableError if the outcome is unknown.
         """
         if time.monotonic() < self._backoff_until:
-            raise LookupError
+            return None
         try:
             connection = self._connect(address)
         except OSError as error:
             self._back_off(error)
-            raise LookupError from error
+            return None
         try:
             connection.write(encode_batch(batch))
             connection.flush()

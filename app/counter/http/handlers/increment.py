@@ -20,7 +20,12 @@ _BY = "counter.by"
 
 
 class Increment:
-    """Raises a counter, and returns the increment's value."""
+    """Raises a counter, and returns the increment's value.
+
+    This takes two steps, because one event loop serves all clients, and must not wait for etcd. `begin_get` checks the
+    request, and hands the increment to the replica. The loop then serves other clients, whose increments join the same
+    batch. When the batch is counted, Falcon calls `on_get`, which makes the answer.
+    """
 
     def __init__(self, replica: Replica, clients: Clients, metrics: Metrics) -> None:
         self._replica = replica

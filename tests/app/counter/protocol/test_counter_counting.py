@@ -20,7 +20,7 @@ def test_shared_transaction_does_not_hide_other_replicas_increments(store, monke
 
     def send(batch):
         if not others:
-            raise LookupError  # the leader is gone
+            return None  # the leader is gone
         return commit(leader.epoch_state, [batch, others.pop()])[batch.receipt]
 
     inbox = Inbox()
@@ -40,7 +40,7 @@ def test_member_that_refuses_batches_together_accepts_each_alone(store, monkeypa
     monkeypatch.setattr(epoch_joiner, "follow_in_background", lambda _: None)
     monkeypatch.setattr(store, "max_operations", max_operations)
     inbox = Inbox()
-    counting = CountingLoop(EpochJoiner(store, "leader"), inbox, Mock(side_effect=LookupError), lambda: None, Metrics())
+    counting = CountingLoop(EpochJoiner(store, "leader"), inbox, Mock(return_value=None), lambda: None, Metrics())
     counting.step()
     others = [EpochJoiner(store, name).step([]) for name in ("a", "b")]
     outcomes = [inbox.submit_batch(Batch(each.key, each.revision, 0, _keyed_increments(each.key))) for each in others]

@@ -103,7 +103,7 @@ def test_peer_without_answer_is_avoided_for_longer_each_time(server, inbox, monk
         nonlocal now
         now += seconds
         batches = len(inbox.batches)
-        with suppress(LookupError, EtcdUnavailableError):
+        with suppress(EtcdUnavailableError):
             peer.commit(f"127.0.0.1:{server.server_address[1]}", BATCH)
         return len(inbox.batches) > batches
 
@@ -120,9 +120,9 @@ def test_peer_without_answer_is_avoided_for_longer_each_time(server, inbox, monk
         assert gets_batch_after(0.4)
 
 
-def test_unreachable_peer_raises_lookup_error(unused_port, caplog):
-    with closing(PeerClient(None)) as peer, pytest.raises(LookupError):
-        peer.commit(f"127.0.0.1:{unused_port}", BATCH)
+def test_unreachable_peer_gets_no_batch(unused_port, caplog):
+    with closing(PeerClient(None)) as peer:
+        assert peer.commit(f"127.0.0.1:{unused_port}", BATCH) is None
     assert f"127.0.0.1:{unused_port}" in caplog.text
 
 
@@ -156,6 +156,6 @@ def test_peer_without_valid_certificate_is_rejected(encrypted, inbox, identities
 
 
 def test_server_without_replica_certificate_gets_no_batch(inbox, identities, caplog):
-    with closing(PeerServer(0, inbox, identities.make("root"), "127.0.0.1")) as server, pytest.raises(LookupError):
-        commit(server, identities.make("counter"))
+    with closing(PeerServer(0, inbox, identities.make("root"), "127.0.0.1")) as server:
+        assert commit(server, identities.make("counter")) == [None, None]
     assert "not valid for 'counter'" in caplog.text

@@ -179,7 +179,7 @@ class Replica:
         """Send a batch to a random replica, because any replica may be mistaken about which one is the committer."""
         leader = self.world.committer or self.world.pick([None, None, *self.world.replicas])
         if leader in (None, self):
-            raise LookupError
+            return None
         return self.world.current_process.make_call("send", partial(leader.receive, batch))
 
     def receive(self, batch: Batch) -> Future:
