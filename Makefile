@@ -110,7 +110,7 @@ model: .venv/installed ## try the protocol and the controller in 300,000 random 
 	@$(call TRY,tests.app.counter.protocol.explore)
 	@$(call TRY,tests.app.controller.explore)
 
-chaos: .venv/installed ## inject faults, and check that the counter stays exact and available (20 minutes; creates its own local cluster)
+chaos: .venv/installed ## inject faults, and check that the counter stays exact and available (half an hour; creates its own local cluster)
 	@$(PYTHON) -m chaos
 
 bench: .venv/installed ## measure how fast the counter is, alone and compared with others (half an hour; creates its own local cluster)

@@ -187,9 +187,9 @@ def encode_batch(batch: Batch) -> bytes:
     counted = batch.counted + sum(each.by for each in batch.increments)
     fields = [batch.receipt, batch.receipt_revision, counted, increments]
     limits = [each.limit for each in batch.increments]
-    aboves = [each.above for each in batch.increments]
-    if any(aboves):
-        return _line([*fields, limits, aboves])
+    above_values = [each.above for each in batch.increments]
+    if any(above_values):
+        return _line([*fields, limits, above_values])
     return _line([*fields, limits] if any(limit is not None for limit in limits) else fields)
 
 
@@ -197,10 +197,10 @@ def parse_batch(line: bytes) -> Batch:
     """Decode a batch. Raises ValueError and TypeError if it has another format."""
     receipt, revision, counted, encoded_increments, *optional_fields = json.loads(line)
     defaults = [[None] * len(encoded_increments), [0] * len(encoded_increments)]
-    limits, aboves = optional_fields + defaults[len(optional_fields) :]
+    limits, above_values = optional_fields + defaults[len(optional_fields) :]
     increments = [
         Increment(name, by, None if key is None else bytes.fromhex(key), limit, above)
-        for (name, by, key), limit, above in zip(encoded_increments, limits, aboves, strict=True)
+        for (name, by, key), limit, above in zip(encoded_increments, limits, above_values, strict=True)
     ]
     return Batch(receipt, revision, counted - sum(each.by for each in increments), increments)
 
