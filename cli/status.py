@@ -2,11 +2,12 @@
 
 import json
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any
 
 from backup.commands import describe_bucket
 from cli import lost_nodes, placement
-from cli.deployed import replicas, rollouts, totals
+from cli.deployed import cluster_record, replicas, rollouts, totals
 from cli.deployed.losses import format_total
 from cli.deployed.totals import Totals
 from cli.deployment import Deployment
@@ -68,12 +69,18 @@ def print_status(deployment: Deployment, output_format: str = "table") -> int:
     try:
         status = replicas.status(deployment.kube, deployment.namespace)
     except CommandError as error:
-        raise CommandError("\n".join([str(error), *problems])) from error
+        raise CommandError("\n".join([str(error), *_controller_message(deployment), *problems])) from error
     status["troubles"] += problems
     stored = _first_totals(deployment, status)
     status["named_counters"] = stored.named_counters if stored.is_known else None
     print(json.dumps(status) if output_format == "json" else "\n".join(status_lines(status, stored)))
     return 1 if status["troubles"] else 0
+
+
+def _controller_message(deployment: Deployment) -> Iterator[str]:
+    """Yield the controller's last decision, if it answers. Without a replica, nothing else says what it waits for."""
+    with suppress(CommandError):
+        yield f"The controller says: {cluster_record.controller_status(deployment.kube, deployment.namespace)['says']}"
 
 
 def _first_totals(deployment: Deployment, status: dict[str, Any]) -> Totals:

@@ -89,12 +89,14 @@ def test_reason_for_unready_pods_is_printed(answers, monkeypatch, capsys):
         {"apiVersion": "v1", "kind": "Event", "metadata": {"namespace": "ha-counter-nfs", "name": "nfs.1"}, **event}
     )
     monkeypatch.setattr(replicas, "status", call)
+    monkeypatch.setattr("cli.deployed.cluster_record.controller_status", lambda *_: {"says": "the next epoch waits"})
     monkeypatch.setattr("ops.target.Kube", lambda *_: kube)
     monkeypatch.setattr(sys, "argv", ["program", "status", "--context=kind"])
     assert commands.main() == 1
     output = capsys.readouterr()
     assert "StatefulSet ha-counter-nfs/nfs: 0 of 1 pods ready: nfs: exceeded quota\n" in output.out + output.err
     assert "All is well" not in output.out
+    assert answers or "The controller says: the next epoch waits" in output.err
 
 
 def test_unknown_values_are_printed_as_unknown():
