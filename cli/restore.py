@@ -144,7 +144,7 @@ def _confirmed_answer(deployment: Deployment, snapshot: Snapshot | None, choice:
         )
     text = f"{difference}\n{_EFFECTS[answer]}"
     if yes:
-        print(text, file=sys.stderr)  # whoever has restored the wrong data needs these totals
+        print(text, file=sys.stderr)  # after a restore of the wrong data, these totals are needed
     confirm(text, yes, option("yes"))
     return answer
 
