@@ -8,7 +8,8 @@ import pulumi
 
 from ha_counter.nodes import parse_filter
 from ha_counter.objects import PART_OF_SELECTOR
-from ha_counter.settings import SECRET_KEYS, from_config
+from ha_counter.secret_keys import SECRET_KEYS
+from ha_counter.settings import from_config
 from local.docker_images import docker_client, require_builder
 from ops import retained
 from ops.stack_config import ENCRYPTED, PROJECT, StackConfig

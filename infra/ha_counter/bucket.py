@@ -5,9 +5,6 @@ from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from urllib.parse import urlsplit
 
-# The settings with the bucket's credentials. No message quotes them.
-ACCESS_KEYS = ("offsiteAccessKeyId", "offsiteSecretAccessKey")
-
 _DEFAULT_PORTS = {"http": 80, "https": 443}
 
 

@@ -17,6 +17,7 @@ from pulumi.runtime.config import CONFIG, get_config_env
 from ha_counter import bucket
 from ha_counter.clients import ClientArgs, client_problems, parse_clients
 from ha_counter.nodes import ARCHITECTURE, parse_labels, parse_tolerations
+from ha_counter.secret_keys import BUCKET_KEYS, SECRET_KEYS
 from ha_counter.source import SOURCE
 
 # Each additional member makes a commit slower, and nobody needs to survive the loss of four. Source:
@@ -26,9 +27,6 @@ MAX_MEMBERS = 7
 # The smallest size of a volume. The Raft log grows to 400 MB, whatever etcd stores: with 448Mi, a member's volume was
 # full after 110,000 writes.
 MIN_STORAGE = "512Mi"
-
-# The settings that no message quotes, and that belong on no command line.
-SECRET_KEYS = ("registryPassword", *bucket.ACCESS_KEYS)
 
 
 class HaCounterArgs(TypedDict, total=False):
@@ -244,7 +242,7 @@ def _required_bucket_keys(texts: Mapping[str, str], outputs: Iterable[str]) -> S
     Without access keys, backup's S3 client would ask the node's metadata service for the node's own.
     """
     given = [*outputs, *(key for key, text in texts.items() if text and key in _KEYS)]
-    return ("offsiteUrl", *bucket.ACCESS_KEYS) if any(key.startswith("offsite") for key in given) else ()
+    return ("offsiteUrl", *BUCKET_KEYS) if any(key.startswith("offsite") for key in given) else ()
 
 
 def _bucket_without_backup(texts: Mapping[str, str], required: Sequence[str]) -> Iterator[str]:
