@@ -1,5 +1,6 @@
 """A client of etcd's members."""
 
+import threading
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, Self
@@ -36,18 +37,20 @@ class MemberClient:
         """`timeout` is the maximum duration of a call in seconds. Some calls have a longer one."""
         self._endpoints = endpoints
         self._timeout = timeout
+        self._channel_lock = threading.Lock()
         self._connect(0)
 
     def _connect(self, index: int) -> None:
-        self._endpoint_index = index % len(self._endpoints)
-        self._channel = channel = open_channel(self._endpoints[self._endpoint_index])
-        # Create all stubs now, because gRPC crashes if one is created after the channel was closed.
-        self._kv = rpc.KVStub(channel)
-        self._lease = rpc.LeaseStub(channel)
-        self._cluster = rpc.ClusterStub(channel)
-        self._watch = rpc.WatchStub(channel)
-        self.auth = rpc.AuthStub(channel)
-        self.maintenance = rpc.MaintenanceStub(channel)
+        # gRPC crashes if a stub is created on a closed channel. So create them all while no thread can close it.
+        with self._channel_lock:
+            self._endpoint_index = index % len(self._endpoints)
+            self._channel = channel = open_channel(self._endpoints[self._endpoint_index])
+            self._kv = rpc.KVStub(channel)
+            self._lease = rpc.LeaseStub(channel)
+            self._cluster = rpc.ClusterStub(channel)
+            self._watch = rpc.WatchStub(channel)
+            self.auth = rpc.AuthStub(channel)
+            self.maintenance = rpc.MaintenanceStub(channel)
 
     def __enter__(self) -> Self:
         return self
@@ -56,7 +59,8 @@ class MemberClient:
         self.close()
 
     def close(self) -> None:
-        self._channel.close()
+        with self._channel_lock:
+            self._channel.close()
 
     def status(self) -> Status:
         return parse_status(self._call(self.maintenance.Status, rpc.StatusRequest()))

@@ -2,6 +2,7 @@
 
 import random
 import socket
+import threading
 from contextlib import ExitStack, closing
 
 import grpc
@@ -139,3 +140,20 @@ def test_server_with_invalid_certificate_gets_no_request(start, connect, identit
         connect(other, identity=identities.make("counter"), registry=registry).members()
     assert other.calls == []
     assert registry.get_sample_value("counter_etcd_failures_total", {"reason": reason}) == 1
+
+
+def test_channel_is_not_closed_while_stubs_are_made(unused_port, monkeypatch):
+    """gRPC would end the process with a segmentation fault."""
+    client = EtcdClient([Endpoint("127.0.0.1", unused_port)])
+    closer, has_waited = threading.Thread(target=client.close), []
+
+    def make_stub(_channel):
+        closer.start()
+        closer.join(0.2)
+        has_waited.append(closer.is_alive())
+
+    monkeypatch.setattr("etcd.member.rpc.MaintenanceStub", make_stub)
+    with pytest.raises(EtcdUnavailableError):
+        client.epoch()
+    closer.join()
+    assert has_waited == [True]
