@@ -3,6 +3,7 @@
 import json
 import random
 import shutil
+import signal
 import sys
 import tempfile
 import time
@@ -119,7 +120,8 @@ def _delete_namespaces(system: System) -> None:
         for volume in json.loads(system.kubectl("get", "pv", "--output=json"))["items"]
         if "local" in volume["spec"] and volume["spec"]["claimRef"]["namespace"] in namespaces
     ]
-    with processes.crashed(system, *(pod for part in parts for pod in part.pods())):
+    # Kubernetes can neither restart stopped processes nor have them end in an orderly way.
+    with processes.stopped(system, *(pod for part in parts for pod in part.pods()), then=signal.SIGKILL):
         system.kubectl("delete", "namespace", *namespaces, "--wait=false")
         for part in parts:
             part.kubectl("delete", "pods", "--all", "--grace-period=0", "--force", "--wait=false")

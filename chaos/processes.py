@@ -18,28 +18,17 @@ def kill(system: System, pod: Pod) -> None:
 
 
 @contextmanager
-def stopped(system: System, *pods: Pod) -> Iterator[None]:
-    """Stop the processes of pods while the block runs, so that the pods hang. Raises CommandError if one has none."""
-    processes = [process for pod in pods for process in of_pod(system, pod)]
-    try:
-        _signal(processes, signal.SIGSTOP)
-        yield
-    finally:
-        _signal(processes, signal.SIGCONT)
+def stopped(system: System, *pods: Pod, then: signal.Signals = signal.SIGCONT) -> Iterator[None]:
+    """Stop the processes of pods while the block runs, so that the pods hang. Raises CommandError if one has none.
 
-
-@contextmanager
-def crashed(system: System, *pods: Pod) -> Iterator[None]:
-    """Stop the processes of pods at one moment, and kill them after the block. Raises CommandError if a pod has none.
-
-    Meanwhile, Kubernetes can neither restart them nor have them end in an orderly way.
+    They get the signal `then` after the block.
     """
     processes = [process for pod in pods for process in of_pod(system, pod)]
     try:
         _signal(processes, signal.SIGSTOP)
         yield
     finally:
-        _signal(processes, signal.SIGKILL)
+        _signal(processes, then)
 
 
 def of_pod(system: System, pod: Pod) -> list[int]:

@@ -38,7 +38,7 @@ CLEANUP_INTERVAL = 60.0
 _SNAPSHOTS_WITH_JOURNAL = 3
 
 # If the newest snapshot is older than this, a new one is taken for the bucket.
-_MAX_UPLOAD_AGE = timedelta(minutes=10)
+_MAX_AGE_FOR_BUCKET = timedelta(minutes=10)
 
 
 class Backup:
@@ -205,11 +205,11 @@ class Backup:
             raise
 
     def _recent_snapshot(self, backlog: Backlog) -> Snapshot | None:
-        """Return a verified snapshot that a backlog continues, or None if the thread below is about to take one."""
+        """Return a verified snapshot that a backlog continues, or None if `_maintain_snapshots` will take one soon."""
         snapshot = self._snapshots.newest()
         if snapshot is None or not self._journal.cluster or self._snapshot_reason():
             return None
-        if snapshot.age > _MAX_UPLOAD_AGE or not backlog.continues(snapshot.cluster, snapshot.revision):
+        if snapshot.age > _MAX_AGE_FOR_BUCKET or not backlog.continues(snapshot.cluster, snapshot.revision):
             snapshot = self.take_snapshot("schedule")
         self.verified_file(snapshot)
         return snapshot

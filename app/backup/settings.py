@@ -11,6 +11,7 @@ from service.environment import SettingsError, parse_folder, variable, whole_num
 
 _MAX_INTERVAL = 24 * 60 * 60
 
+_SERVER_URL = r"https?://([-\w.]+|\[[0-9a-fA-F:]+\])(:[0-9]+)?"
 _STACK = r"[-\w.]+/[-\w.]+"
 
 
@@ -27,9 +28,10 @@ def _matching(pattern: str) -> Callable[[str], str]:
 
 def _parse_endpoint(value: str) -> str:
     """Return a URL without a path. obstore would panic at an invalid one."""
-    if urlsplit(_matching(r"https?://([-\w.]+|\[[0-9a-fA-F:]+\])(:[0-9]+)?")(value)).port == 0:
+    url = _matching(_SERVER_URL)(value)
+    if urlsplit(url).port == 0:  # `port` raises ValueError itself if it is too large
         raise ValueError("has an invalid port")
-    return value
+    return url
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -46,7 +46,7 @@ def start(start_backup, garage, monkeypatch):
     """Start a backup with a bucket. By default, its volume is new, and its etcd does not answer."""
     monkeypatch.setattr(offsite, "INTERVAL", 0.1)
     monkeypatch.setattr(offsite, "CHECK_INTERVAL", 0.3)
-    monkeypatch.setattr(offsite, "PATIENCE", 600)
+    monkeypatch.setattr(offsite, "MAX_STARTUP_WAIT", 600)
     monkeypatch.setattr("etcd.client.CALL_TIMEOUT", 5.0)
 
     def start(endpoints=(), volume="", **changes):
@@ -212,7 +212,7 @@ def test_idle_deployment_adds_snapshots_and_changes_nothing(running, objects, mo
     before = objects.list().collect()
     snapshot_count = len(names(objects, "snapshots"))
     monkeypatch.setattr(offsite, "SNAPSHOT_LIFETIME", timedelta(seconds=1))
-    monkeypatch.setattr("backup.service._MAX_UPLOAD_AGE", timedelta())
+    monkeypatch.setattr("backup.service._MAX_AGE_FOR_BUCKET", timedelta())
 
     wait_until(lambda: len(names(objects, "snapshots")) >= snapshot_count + 2, "more snapshots are uploaded")
 
@@ -284,7 +284,7 @@ def test_wrong_setting_is_named_and_begins_nothing(start, mistake, reason, detai
     assert metric(backup, "backup_offsite_problem").labels == {"reason": reason}
     with pytest.raises(SnapshotError, match=reason):
         backup.overview()
-    monkeypatch.setattr(offsite, "PATIENCE", 0)
+    monkeypatch.setattr(offsite, "MAX_STARTUP_WAIT", 0)
     assert backup.overview()["offsite"]["problem"] == problem
     assert_no_epoch_begins_empty(backup)
 

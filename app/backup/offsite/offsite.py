@@ -31,7 +31,7 @@ SNAPSHOT_LIFETIME = timedelta(hours=1)
 
 # Seconds after the start for which a new epoch waits for a bucket that can't be read, although there are other data.
 # These may be old copies, and a NetworkPolicy does not let a new pod out at once.
-PATIENCE = 20.0
+MAX_STARTUP_WAIT = 20.0
 
 # The kinds of work, for `Problems`.
 _SNAPSHOTS, _JOURNAL = "offsite", "offsite_log"
@@ -55,7 +55,7 @@ class Offsite:
     ) -> None:
         self._bucket = Bucket(settings)
         self._downloader = Downloader(settings, self._bucket, snapshots, write_lock)
-        self._owners = (settings.offsite_owner, settings.offsite_former_owner)
+        self._owner, self._former_owner = settings.offsite_owner, settings.offsite_former_owner
         self._snapshots = snapshots
         self._recent_snapshot = recent_snapshot
         self._follower = follower
@@ -78,7 +78,7 @@ class Offsite:
     @property
     def is_filling_volume(self) -> bool:
         """Whether the volume may be about to get newer data, so that no epoch should begin from it yet."""
-        is_early = time.monotonic() - self._started_at < PATIENCE
+        is_early = time.monotonic() - self._started_at < MAX_STARTUP_WAIT
         return self._is_downloading or (self._may_have_newer_data and is_early)
 
     def status(self) -> dict[str, Any]:
@@ -109,7 +109,7 @@ class Offsite:
         return f"{Reason.LOCAL}: {local_problem}" if local_problem and self._allowed_cluster else None
 
     def _run_repeatedly(self, kind: str, work: Callable[[], bool], stopping: threading.Event) -> None:
-        """Do some work until backup stops. It returns False if it has not tried what failed last."""
+        """Call `work` until backup stops. It returns whether it has succeeded, so that an earlier problem is over."""
         while not stopping.is_set():
             try:
                 if work():
@@ -164,11 +164,11 @@ class Offsite:
         """Return the bucket's snapshots, and note the newest. Raises OffsiteError if that one is another stack's."""
         stored_snapshots = self._bucket.snapshots(since)
         self._newest = next(iter(stored_snapshots), None)
-        if self._newest and self._newest.owner not in self._owners:
+        if self._newest and self._newest.owner not in (self._owner, self._former_owner):
             self._allowed_cluster = 0
             raise OffsiteError(
                 Reason.OTHER_STACK,
-                f"{self._bucket.url} has the count of {self._newest.owner}, not of {self._owners[0]}. Give this stack "
+                f"{self._bucket.url} has the count of {self._newest.owner}, not of {self._owner}. Give this stack "
                 "another offsiteUrl. Only to take that count over, stop the other stack, and run "
                 f"`pulumi config set offsiteFormerOwner {self._newest.owner}`",
             )
@@ -178,7 +178,7 @@ class Offsite:
         newest = self._newest
         if (
             newest is not None
-            and (newest.cluster, newest.owner) == (cluster, self._owners[0])
+            and (newest.cluster, newest.owner) == (cluster, self._owner)
             and self._backlog.continues(cluster, newest.version.revision)
             and datetime.now(UTC) - newest.time < SNAPSHOT_LIFETIME
         ):
