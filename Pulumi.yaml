@@ -63,9 +63,11 @@ config:
   offsiteUrl: {type: string, default: ""}
   offsiteEndpoint: {type: string, default: ""}
   offsiteRegion: {type: string, default: ""}
+  offsiteAuthority: {type: string, default: ""}
   offsiteAccessKeyId: {type: string, default: ""}
   offsiteSecretAccessKey: {type: string, default: ""}
   offsiteFormerOwner: {type: string, default: ""}
+  offsiteReadOnly: {type: string, default: "false"}
   backupCpuRequest: {type: string, default: 40m}
   backupCpuLimit: {type: string, default: "1"}
   backupMemoryRequest: {type: string, default: 128Mi}

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from backup import commands
 from backup.commands import Call, Snapshot
+from cli import other_history
 from cli.deployed import cluster_record, losses, replicas, totals
 from cli.deployed.backup import backup_client
 from cli.deployed.totals import Totals
@@ -14,6 +15,7 @@ from controller.record import ManualRequest, Wish
 from tools import confirmation
 from tools.confirmation import confirm
 from tools.errors import CommandError
+from tools.kube.pod_http import pods_of
 from tools.steps import Steps
 
 LATEST = "latest"
@@ -66,14 +68,20 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
         command = f"`{cluster_record.command_for(deployment, request)}`"
         message = f"waiting for {command}" if open_request else f"{command} has ended; for another one, {hint}"
         print(message, file=sys.stderr)
+    # A deployment whose members have never started has no replicas yet, and gets none if its `up` has ended.
+    has_replicas = bool(pods_of(kube, namespace, "counter"))
     try:
-        cluster_record.wait_until_healthy(kube, namespace, request, lambda: replicas.count(kube, namespace) is not None)
+        cluster_record.wait_until_healthy(
+            kube, namespace, request, lambda: not has_replicas or replicas.count(kube, namespace) is not None
+        )
     except KeyboardInterrupt:
         # The same command would restore a second time, and undo what was counted since the first time.
         raise CommandError(
             f"interrupted, but the restore goes on; `{deployment.command('restore')}` alone waits for it"
         ) from None
     print(f"restored: epoch {cluster_record.read(kube, namespace).epoch}, {_describe_count(deployment)}")
+    if not has_replicas:
+        print(f"there were no replicas: run `{deployment.up_command()}`, unless it is still running", file=sys.stderr)
 
 
 def _describe_count(deployment: Deployment) -> str:
@@ -86,11 +94,13 @@ def _describe_count(deployment: Deployment) -> str:
 def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> ManualRequest:
     """Return the chosen request, once the user has confirmed it. Raises CommandError if the user declines."""
     if choice.snapshot == LATEST:
-        # Don't call backup, which may be down: a member may have the newest data.
+        # This must work while backup is down, because a member may have the newest data.
         _confirm_latest(deployment, choice, yes)
         return ManualRequest("", Wish.CONTINUE)
     snapshot = None if choice.empty else _chosen_snapshot(choice, backup_client(deployment.kube, deployment.namespace))
     is_back = _confirmed_answer(deployment, snapshot, choice, yes) == BACK
+    if not is_back and other_history.exists(deployment):
+        other_history.confirm_merge(deployment, yes)
     if snapshot is None:
         return ManualRequest("", Wish.EMPTY, back=is_back)
     return ManualRequest("", Wish.SNAPSHOT, snapshot["name"], back=is_back)
@@ -115,7 +125,9 @@ def _confirm_latest(deployment: Deployment, choice: Choice, yes: bool) -> None:
             f"{option('count', BACK)}: with {option('snapshot', LATEST)} the count always continues; name another "
             "snapshot"
         )
-    if not yes:
+    if other_history.exists(deployment):
+        other_history.confirm_merge(deployment, yes)
+    elif not yes:
         confirm(
             f"A new epoch of etcd begins in {deployment.location} with the newest data of backup and members, and the "
             f"count continues.\n{losses.describe_current(deployment)}",

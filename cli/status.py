@@ -11,6 +11,7 @@ from cli.deployed import cluster_record, replicas, rollouts, totals
 from cli.deployed.losses import format_total
 from cli.deployed.totals import Totals
 from cli.deployment import Deployment
+from ha_counter.bucket import REHEARSAL_NOTICE
 from tools.errors import CommandError
 
 # The named counters whose totals are shown. They share one line.
@@ -21,6 +22,9 @@ def status_lines(status: dict[str, Any], stored: Totals) -> Iterator[str]:
     """Yield lines that describe a replica's `/status` (see docs/monitoring.md), and etcd's first totals."""
     count = "not known" if status["count"] is None else f"{status['count']:,}"
     rate = f", {status['rates'][-1][1]:,.0f} a second across all counters" if status["rates"] else ""
+    offsite = (status["backup"] or {}).get("offsite")
+    if offsite and offsite.get("read_only"):
+        yield REHEARSAL_NOTICE
     yield "\n".join(status["troubles"]) or "All is well"
     yield f"Count     {count}{rate}, count epoch {status['epoch'] or 'not known'}"
     if stored.named_counters or stored.problem:
@@ -28,7 +32,7 @@ def status_lines(status: dict[str, Any], stored: Totals) -> Iterator[str]:
     yield f"Replicas  {', '.join(_describe_replica(replica) for replica in status['replicas'])}"
     yield f"Members   {', '.join(_describe_member(member) for member in status['members'])}"
     yield f"Backup    {_describe_backup(status['backup'])}"
-    if offsite := (status["backup"] or {}).get("offsite"):
+    if offsite:
         yield f"Bucket    {describe_bucket(offsite)}"
     yield f"Release   {status.get('release', 'before 1.0.0')}"
 

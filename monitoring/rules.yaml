@@ -291,3 +291,14 @@ groups:
             The copy of {{ $labels.namespace }} in the bucket is {{ $value | humanizeDuration }} old or more. Known
             problem: {{ $labels.reason }}.
           runbook: docs/alerts.md#offsitecopytooold
+      # The age stays low while only the journal arrives, and a rehearsal has none.
+      - alert: OffsiteProblemLasts
+        expr: |-
+          max by (namespace, reason) (
+            backup_offsite_problem{reason!="none"} unless on (namespace, pod) backup_offsite_age_seconds > 60
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Backup in {{ $labels.namespace }} has a lasting problem with its bucket: {{ $labels.reason }}."
+          runbook: docs/alerts.md#offsiteproblemlasts

@@ -28,6 +28,7 @@ def create_app(backup: Backup) -> falcon.App[falcon.Request, falcon.Response]:
         "/files/{name}": File,
         "/journals/{name}": Journal,
         "/totals/{name}": Totals,
+        "/offsite/totals": OffsiteTotals,
     }
     app = new_app({path: resource(backup) for path, resource in resources.items()})
     for failure in FAILURES:
@@ -46,7 +47,12 @@ class Snapshots(Resource):
     """`GET /snapshots` lists the snapshots, and says how far the journal goes. `POST /snapshots` takes a snapshot."""
 
     def on_get(self, request: falcon.Request, response: falcon.Response) -> None:
-        """With `?needed=NAME`, backup keeps that snapshot until a request names another one."""
+        """With `?needed=NAME`, backup keeps that snapshot until a request names another one.
+
+        The controller adds `epoch` and `cluster` from its record.
+        """
+        if (epoch := request.get_param_as_int("epoch")) is not None:
+            self._backup.note_record(request.get_param_as_int("cluster", required=True), epoch)
         response.media = self._backup.overview(request.get_param("needed", default=""))
 
     def on_post(self, request: falcon.Request, response: falcon.Response) -> None:
@@ -113,7 +119,14 @@ class Totals(Resource):
     """`GET /totals/NAME` sends the totals in a snapshot, by the names of their counters. An invalid total is null."""
 
     def on_get(self, _request: falcon.Request, response: falcon.Response, name: str) -> None:
-        response.media = {"totals": self._backup.totals_in(self._backup.find_snapshot(name))}
+        response.media = {"totals": self._backup.totals_in(name)}
+
+
+class OffsiteTotals(Resource):
+    """`GET /offsite/totals` sends the totals that the bucket has now, in the same form."""
+
+    def on_get(self, _request: falcon.Request, response: falcon.Response) -> None:
+        response.media = {"totals": self._backup.totals_in_bucket()}
 
 
 def _in_blocks(lines: Iterator[bytes]) -> Iterator[bytes]:

@@ -44,6 +44,12 @@ def totals_in(call: Call, snapshot: str) -> Mapping[str, int | None]:
     return totals
 
 
+def totals_in_bucket(call: Call) -> Mapping[str, int | None]:
+    """Return the totals that the bucket has now, as `totals_in` does."""
+    totals: Mapping[str, int | None] = json.loads(call("GET", "/offsite/totals"))["totals"]
+    return totals
+
+
 def export(call: Call, snapshot: str) -> Mapping[str, Any]:
     """Have backup make a file from which a deployment can start. Return its description, which `read_export` takes.
 
@@ -146,6 +152,8 @@ def describe_bucket(offsite: Mapping[str, Any]) -> str:
     """Return the age of the newest copy in the bucket, and the bucket's URL and problem if `offsite` has them."""
     age = offsite["age"]
     copy = "no complete copy since backup started" if age is None else f"newest copy {age:,.0f} s old"
+    if offsite.get("read_only"):  # earlier releases lack it
+        copy = "read-only"
     return "; ".join(filter(None, (offsite.get("url"), copy, offsite["problem"])))
 
 

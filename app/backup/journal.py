@@ -9,7 +9,7 @@ import os
 import re
 import secrets
 import threading
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
@@ -18,6 +18,7 @@ from typing import BinaryIO
 from aetcd.rpc import Event
 
 from backup.backlog import Backlog
+from etcd import keys
 from member import journal
 from member.journal import Changes
 from service import files
@@ -127,6 +128,19 @@ def changes_after(folder: Path, cluster: int, revision: int) -> Iterator[tuple[i
                 if number > revision:
                     revision = number
                     yield number, changes
+
+
+def totals_after(totals: Mapping[str, int | None], revisions: Iterable[tuple[int, Changes]]) -> dict[str, int | None]:
+    """Return the totals after these changes, by the names of their counters. A total is None if it is invalid."""
+    result = dict(totals)
+    for _, changes in revisions:
+        for encoded_key, value in changes.items():
+            if (key := base64.b64decode(encoded_key)).startswith(keys.TOTAL_PREFIX):
+                if value is None:
+                    result.pop(keys.counter_name(key), None)
+                else:
+                    result[keys.counter_name(key)] = keys.parse_total(base64.b64decode(value))
+    return result
 
 
 @cache

@@ -14,7 +14,7 @@ from typing import Any
 from backup import import_export, legacy_log, member_snapshot
 from backup.backlog import Backlog
 from backup.follower import Follower
-from backup.journal import Journal, changes_after
+from backup.journal import Journal, changes_after, totals_after
 from backup.metrics import Metrics
 from backup.offsite.offsite import Offsite
 from backup.overview import Overview
@@ -94,6 +94,12 @@ class Backup:
 
     # Requests of clients
 
+    def note_record(self, cluster: int, epoch: int) -> None:
+        """Note the cluster in the record of a controller that is about to get the overview."""
+        self._require_loaded()
+        if self._offsite is not None:
+            self._offsite.note_record(cluster, epoch)
+
     def overview(self, needed: str = "") -> dict[str, Any]:
         """Return the state of snapshots and journal. The snapshot `needed` is kept until a call names another one."""
         self._require_loaded()
@@ -152,14 +158,26 @@ class Backup:
         """Yield the journal's lines after a snapshot. There are none after an upload. Raises OSError."""
         return starmap(encode, changes_after(self._settings.snapshots_dir, snapshot.cluster, snapshot.revision))
 
-    def totals_in(self, snapshot: Snapshot) -> dict[str, int | None]:
-        """Return the totals in a snapshot, by the names of their counters. Raises OSError, too."""
+    def totals_in(self, name: str) -> dict[str, int | None]:
+        """Return the totals in a snapshot, by the names of their counters. With "latest", they include the journal.
+
+        Raises OSError, too.
+        """
+        snapshot, settings = self.find_snapshot(name), self._settings
         file = self.verified_file(snapshot)
         try:
             with self._write_lock:
-                return import_export.totals_in(file, self._settings.scratch_dir, self._settings.identity)
+                totals = import_export.totals_in(file, settings.scratch_dir, settings.identity)
         except DataOperationError as error:
             raise SnapshotError(f"{snapshot.name}: {error}") from error
+        changes = changes_after(settings.snapshots_dir, snapshot.cluster, snapshot.revision)
+        return totals_after(totals, changes) if name == "latest" else totals
+
+    def totals_in_bucket(self) -> dict[str, int | None]:
+        """Return the totals that the bucket has now, by the names of their counters. Raises FAILURES."""
+        if self._offsite is None:
+            raise SnapshotError("backup has no bucket: offsiteUrl is not set")
+        return self._offsite.read_totals()
 
     def export(self, name: str) -> dict[str, Any]:
         """Make a file from which a deployment can start. With "latest", it includes the journal after the snapshot.

@@ -26,6 +26,10 @@ def _matching(pattern: str) -> Callable[[str], str]:
     return parse
 
 
+def _parse_boolean(value: str) -> bool:
+    return _matching("true|false")(value) == "true"
+
+
 def _parse_endpoint(value: str) -> str:
     """Return a URL without a path. obstore would panic at an invalid one."""
     url = _matching(_SERVER_URL)(value)
@@ -57,11 +61,20 @@ class Settings(EtcdSettings):
     offsite_region: str = variable(
         "OFFSITE_REGION", _matching(r"[-\w.]+"), "the bucket's region (default: us-east-1)", "us-east-1"
     )
+    offsite_authority: str = variable(
+        "OFFSITE_AUTHORITY",
+        _matching(r"(?s).*-----BEGIN CERTIFICATE-----.+"),
+        "the certificate of the server's authority, as PEM (default: only public ones are trusted)",
+        "",
+    )
     offsite_access_key_id: str = variable("OFFSITE_ACCESS_KEY_ID", str.strip, "the ID of the bucket's key", "")
     offsite_secret_access_key: str = variable("OFFSITE_SECRET_ACCESS_KEY", str.strip, "the key's secret", "")
     offsite_owner: str = variable("OFFSITE_OWNER", _matching(_STACK), "this deployment's PROJECT/STACK", "")
     offsite_former_owner: str = variable(
         "OFFSITE_FORMER_OWNER", _matching(_STACK), "the PROJECT/STACK whose bucket this one takes over, if any", ""
+    )
+    offsite_read_only: bool = variable(
+        "OFFSITE_READ_ONLY", _parse_boolean, "true for a rehearsal with another stack's bucket, or false", "false"
     )
 
     def __post_init__(self) -> None:

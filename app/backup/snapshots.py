@@ -4,6 +4,7 @@ import json
 import os
 import re
 import secrets
+import threading
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, fields
@@ -72,6 +73,7 @@ class Snapshots:
         self.needed = ""
         self.verified: set[str] = set()
         self._clusters: dict[int, int] = {}  # the epochs of this deployment's clusters, by etcd's ID
+        self._clusters_lock = threading.Lock()
 
     def reload(self) -> None:
         """List the snapshots again. Files that are cut off or belong to another deployment are unusable.
@@ -79,7 +81,7 @@ class Snapshots:
         This reads only the descriptions. To read the snapshots, too, takes a minute if there are many.
         """
         # If the list of clusters is damaged, all snapshots count as this deployment's.
-        with suppress(FileNotFoundError, ValueError, KeyError, TypeError):
+        with self._clusters_lock, suppress(FileNotFoundError, ValueError, KeyError, TypeError):
             clusters = json.loads((self.folder / _CLUSTERS_FILE).read_text(encoding="utf-8"))["epochs"]
             self._clusters = {int(one["cluster"], 16): int(one["epoch"]) for one in clusters}
         usable, unusable = {}, {}
@@ -105,22 +107,35 @@ class Snapshots:
         """Return the revisions of a cluster's snapshots, in ascending order."""
         return sorted(one.revision for one in self.usable.values() if one.cluster == cluster)
 
-    def _add_cluster(self, epoch: int, cluster: int) -> None:
+    def epochs(self) -> dict[int, int]:
+        """Return the epochs of this deployment's clusters, by etcd's ID. This does not read the volume."""
+        return self._epochs_of_snapshots() | self._clusters
+
+    def add_cluster(self, cluster: int, epoch: int) -> None:
         """Add a cluster to this deployment's. Raises SnapshotError if it can't be one of these."""
         if cluster in self._clusters:
             return
         # A new cluster of this deployment has a later epoch than all its snapshots.
-        epochs = {one.cluster: one.epoch for one in self.usable.values() if one.is_own}
+        epochs = self._epochs_of_snapshots()
         last_epoch = max(epochs.values(), default=0)
         if cluster not in epochs and epoch <= last_epoch:
             raise SnapshotError(
                 f"the volume belongs to another deployment, which is in epoch {last_epoch}, while cluster {cluster:x} "
                 f"is in epoch {epoch}: each deployment needs a volume of its own"
             )
-        clusters = {**epochs, **self._clusters, cluster: epoch}
-        entries = [{"epoch": epoch, "cluster": f"{cluster:016x}"} for cluster, epoch in clusters.items()]
-        files.write(self.folder / _CLUSTERS_FILE, [json.dumps({"epochs": entries}).encode()])
-        self._clusters = clusters
+        self.set_epoch(cluster, epoch)
+
+    def set_epoch(self, cluster: int, epoch: int) -> None:
+        """Write a cluster into the list of this deployment's, without any check."""
+        with self._clusters_lock:
+            clusters = {**self.epochs(), cluster: epoch}
+            if clusters != self._clusters:
+                entries = [{"epoch": epoch, "cluster": f"{cluster:016x}"} for cluster, epoch in clusters.items()]
+                files.write(self.folder / _CLUSTERS_FILE, [json.dumps({"epochs": entries}).encode()])
+                self._clusters = clusters
+
+    def _epochs_of_snapshots(self) -> dict[int, int]:
+        return {one.cluster: one.epoch for one in self.usable.values() if one.is_own}
 
     def add(self, file: Path, reason: str, content: CountAtRevision) -> Snapshot:
         """Copy a snapshot with this content to the volume. It is listed once the copy is complete.
@@ -128,7 +143,7 @@ class Snapshots:
         Its time is `content.as_of`. Raises SnapshotError if its cluster can't be this deployment's.
         """
         if content.cluster:
-            self._add_cluster(content.epoch, content.cluster)
+            self.add_cluster(content.cluster, content.epoch)
         time = content.as_of.astimezone(UTC)
         name = f"snapshot-E{content.epoch:06}-R{content.revision:020}-{time:%Y%m%dT%H%M%SZ}-{secrets.token_hex(2)}"
         sha256 = files.write(self.path(name), files.read(file))

@@ -16,8 +16,10 @@ from controller.decision import (
     KubernetesAction,
     Rule,
     missing_source_message,
+    must_merge,
     no_answer_message,
     pod_names,
+    unreadable_history_message,
 )
 from controller.facts import Facts, MemberFacts
 from controller.record import ManualRequest, Record, Wish
@@ -66,6 +68,20 @@ class _Situation:
     def lacks_source(self) -> bool:
         """Whether a manual request asks for data that are not there. No member gives up its own for these."""
         return self.request is not None and not has_source(self.request, self.facts)
+
+    @property
+    def is_merge(self) -> bool:
+        return must_merge(self.request, self.facts.bucket)
+
+    @property
+    def is_held_by_other_history(self) -> bool:
+        """Whether the count has gone on without the members, and no manual request settles how it continues."""
+        bucket = self.facts.bucket
+        return (
+            bucket.has_other_history
+            and (self.request is None or self.lacks_source)
+            and (bucket.last_epoch >= self.record.epoch or self.is_quorum_lost)
+        )
 
     @cached_property
     def not_answering(self) -> frozenset[int]:
@@ -119,7 +135,9 @@ class _Situation:
 
 
 def has_source(request: ManualRequest, facts: Facts) -> bool:
-    """Return whether the snapshot or the member's data that a request names are there, if it names any."""
+    """Return whether all data that a request needs are there: a snapshot, a member's data, or the bucket's."""
+    if must_merge(request, facts.bucket) and not facts.bucket.is_readable:
+        return False
     if request.wish is Wish.SNAPSHOT:
         return facts.backup is not None and request.snapshot in facts.backup.snapshots
     if request.wish is Wish.MEMBER:
@@ -151,6 +169,10 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
         return _restart_pods(
             situation, late_seeds, f"restarting {pod_names(late_seeds)}, which did not begin epoch {record.epoch}"
         )
+    if facts.bucket.is_awaited:
+        return Decision(Rule.COME_BACK, "the members wait while backup looks for newer data in its bucket", record)
+    if situation.is_held_by_other_history:
+        return Decision(Rule.RESTORE, _other_history_message(situation), record, is_urgent=True)
     if not situation.is_quorum_lost:
         return _start_members(situation)
     if situation.wish not in (Wish.EMPTY, Wish.SNAPSHOT):
@@ -189,6 +211,20 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
     return _begin_epoch(seed, source, situation, token)
 
 
+def _other_history_message(situation: _Situation) -> str:
+    bucket = situation.facts.bucket
+    if situation.request is not None:
+        advice = missing_source_message(situation.request, bucket)
+    elif bucket.is_readable:
+        advice = (
+            "make sure that the other deployment has stopped, and run `ha-counter restore latest`. Each counter then "
+            "continues from the larger of its two totals"
+        )
+    else:
+        advice = unreadable_history_message(bucket)
+    return f"the members wait, because the count has gone on without them, in epoch {bucket.last_epoch}; {advice}"
+
+
 def _start_members(situation: _Situation) -> Decision:
     """Have members start with the data that they have, or put these aside if another epoch has to begin."""
     orders: dict[int, Order] = {}
@@ -201,7 +237,7 @@ def _start_members(situation: _Situation) -> Decision:
     is_reset = (situation.is_reset_requested and not situation.lacks_source) or situation.members_to_reset
     sentences = ["members put their data aside" if is_reset else "members start with their data, to be a quorum again"]
     if situation.request is not None and situation.lacks_source:
-        sentences.append(missing_source_message(situation.request))
+        sentences.append(missing_source_message(situation.request, situation.facts.bucket))
     seeds = {
         member
         for member in situation.not_answering
@@ -250,6 +286,12 @@ def _choose_source(situation: _Situation, own_data: _EpochSource) -> _EpochSourc
             else _EpochSource()
         )
     if situation.wish is Wish.CONTINUE and backup is not None and backup.journal_end is not None:
+        if (
+            situation.is_merge
+            and own_data.name
+            and backup.journal_end.epoch > situation.record.progress.requested_in_epoch
+        ):
+            return own_data  # the backup of release 1.1.0 has downloaded the other history, which is merged anyway
         return max(own_data, _EpochSource(backup.journal_end, backup.newest_snapshot), key=lambda source: source.data)
     return _EpochSource() if situation.wish is Wish.EMPTY else own_data
 
@@ -258,14 +300,15 @@ def _blocking_reason(situation: _Situation, source: _EpochSource) -> str:
     """Return why no epoch may begin with this source yet, or "" if one may."""
     backup = situation.facts.backup
     if situation.request is not None and situation.wish is not Wish.CONTINUE:
-        return "" if source.name or situation.wish is Wish.EMPTY else missing_source_message(situation.request)
+        has_data = source.name or situation.wish is Wish.EMPTY
+        return "" if has_data else missing_source_message(situation.request, situation.facts.bucket)
     if situation.request is None and situation.has_restored_volumes and situation.not_answering:
         # Without a time limit, because one copy may take minutes longer to be restored than another.
         return (
             f"volumes were restored from copies, and {pod_names(situation.not_answering)} may have newer data. "
             "Bring back what is missing, or, to go on without it, run `ha-counter restore latest`"
         )
-    if source.name:
+    if source.name or situation.is_merge:
         may_begin = backup is not None or situation.request is not None
         return "" if may_begin else f"{_NO_BACKUP} to go on without its data, run `ha-counter restore latest`"
     hint_without_data = "to go on without these data, run `ha-counter restore --empty --count continue`"
@@ -294,8 +337,8 @@ def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: 
         if data is not None
     ]
     if facts.backup is not None:
-        known_epochs += [facts.backup.bucket.last_epoch, *(data.epoch for data in facts.backup.snapshots.values())]
-    epoch = max([record.epoch, *known_epochs]) + 1
+        known_epochs += [data.epoch for data in facts.backup.snapshots.values()]
+    epoch = max([record.epoch, facts.bucket.last_epoch, *known_epochs]) + 1
     if situation.has_restored_volumes:
         # Replicas may have counted on the copies, and would then seem to know all values. After a gap in the epochs,
         # they always begin a new count epoch (`has_all_values` in counter/protocol/recovery.py).
@@ -307,6 +350,7 @@ def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: 
         data_epoch=source.data.epoch,
         bump=REVISION_BUMP * max(1, epoch - source.data.epoch) if source.name else 0,
         back=situation.request is not None and situation.request.back,
+        merge=situation.is_merge,
     )
     new_record = replace(
         record,
@@ -321,4 +365,6 @@ def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: 
     content = (
         f"{source_name}, revision {source.data.revision} of epoch {source.data.epoch}" if source_name else "nothing"
     )
+    if order.merge:
+        content += ", and with the larger totals of the bucket"
     return Decision(Rule.RESTORE, f"epoch {epoch} begins at etcd-{seed} with {content}", new_record, {seed: order})

@@ -35,7 +35,7 @@ _IDLE_INTERVAL = 3.0
 
 
 class Controller:
-    """One controller. Its decisions depend on the record, on what it observes, and on when each member last answered.
+    """One controller. Its decisions depend on the record, on what it observes, and on what `Observer` remembers.
 
     Attributes:
         status: The last decision: `row` (its rule), `says` (its message) and `urgent` (whether somebody should read the

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from controller.facts import BucketFacts
 from controller.record import WITHDRAW_COMMAND, ManualRequest, Record, Wish
 from member.messages import Order
 
@@ -116,8 +117,19 @@ def no_answer_message(members: Collection[int]) -> str:
     return ". ".join([f"no answer from {pod_names(members)}: `kubectl describe pod {pods}` says why", *commands])
 
 
-def missing_source_message(request: ManualRequest) -> str:
-    """Return what people must do if the snapshot or the member's data that they want to restore are not there."""
+def must_merge(request: ManualRequest | None, bucket: BucketFacts) -> bool:
+    """Return whether a request has to continue the count from two histories: the deployment's, and the bucket's."""
+    return request is not None and not request.back and bucket.has_other_history
+
+
+def unreadable_history_message(bucket: BucketFacts) -> str:
+    return f"the bucket's history can't be read: {bucket.problem.rstrip('.') or 'backup does not answer'}"
+
+
+def missing_source_message(request: ManualRequest, bucket: BucketFacts) -> str:
+    """Return what people must do if the data that they want to restore are not there."""
+    if must_merge(request, bucket) and not bucket.is_readable:
+        return f"the restore waits, because {unreadable_history_message(bucket)}"
     if request.wish is Wish.MEMBER:
         return (
             f"can't restore from etcd-{request.member}: it does not answer, or has no data. Withdraw the request with "

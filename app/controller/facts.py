@@ -60,6 +60,9 @@ class BucketFacts:
     last_epoch: int = 0  # the highest that it is known to have, even if its data can't be used
     may_have_count: bool = False  # unless it was just read, and has nothing
     problem: str = ""  # in backup's words, with the remedy
+    has_other_history: bool = False  # whether its newest data are those of another history of the count
+    is_readable: bool = False  # whether backup can read it now, and may use its data
+    is_awaited: bool = False  # whether backup has just started, and is still trying to read it
 
 
 @dataclass(frozen=True)
@@ -114,6 +117,11 @@ class Facts:
     expired: frozenset[int] = frozenset()  # the members that no new connection reaches, as a certificate has expired
     has_tls: bool = False
     statuses: Mapping[int, Status] = field(default_factory=dict)  # of the members that serve clients
+    last_bucket: BucketFacts = BucketFacts()  # what backup has said before, if it does not answer now
+
+    @property
+    def bucket(self) -> BucketFacts:
+        return self.last_bucket if self.backup is None else self.backup.bucket
 
     @property
     def leader(self) -> int | None:

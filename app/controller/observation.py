@@ -1,11 +1,13 @@
 """The observation that precedes each decision: it asks Kubernetes, the members and backup, and collects the facts."""
 
 from collections.abc import Callable, Collection, Mapping
+from dataclasses import replace
 
 from controller.facts import (
     PREVIOUS_ETCD,
     WITHOUT_VOLUME,
     BackupFacts,
+    BucketFacts,
     Facts,
     KubernetesFacts,
     MemberFacts,
@@ -21,12 +23,12 @@ from member.messages import DataVersion, Report
 # looking up how new its data are.
 MEMBER_TIMEOUT = 60.0
 
-# Gets the name of a snapshot that backup must keep, or "". Returns None if backup does not answer.
-ObserveBackup = Callable[[str], BackupFacts | None]
+# Returns None if backup does not answer.
+ObserveBackup = Callable[[Record], BackupFacts | None]
 
 
 class Observer:
-    """Collects facts, and remembers when each member last answered."""
+    """Collects facts, and remembers when each member last answered, and what backup last said about its bucket."""
 
     def __init__(
         self, kubernetes: KubernetesApi, members: Members, observe_backup: ObserveBackup, clock: Callable[[], float]
@@ -36,6 +38,7 @@ class Observer:
         self._observe_backup = observe_backup
         self._clock = clock
         self._last_answers = dict.fromkeys(range(MAX_MEMBERS), clock())
+        self._last_bucket = BucketFacts()
 
     def observe(self, record: Record, reports: Mapping[int, Report], stopping_pods: Mapping[int, str]) -> Facts:
         """Return the facts. Raises UnavailableError.
@@ -51,11 +54,12 @@ class Observer:
             | _waiting_members(reports, kubernetes)
             | _running_members(cluster_ids, record, quorum, kubernetes)
         )
+        backup = self._backup_facts(record, quorum)
         return Facts(
             members=dict(sorted(members.items())),
             kubernetes=kubernetes,
             quorum=quorum,
-            backup=self._backup_facts(record, quorum),
+            backup=backup,
             recently_answered=self._recently_answered(members.keys()),
             asking_to_stop=frozenset(
                 member for member, uid in stopping_pods.items() if kubernetes.pod_uids.get(member) == uid
@@ -63,13 +67,19 @@ class Observer:
             expired=expired,
             has_tls=self._members.has_tls,
             statuses=statuses,
+            last_bucket=self._last_bucket,
         )
 
     def _backup_facts(self, record: Record, quorum: QuorumFacts | None) -> BackupFacts | None:
         """Ask backup if a snapshot may be needed. While a quorum answers, only a manual request needs one."""
-        if record.open_request is not None:
-            return self._observe_backup(record.open_request.snapshot)
-        return self._observe_backup("") if quorum is None else None
+        if quorum is not None and record.open_request is None:
+            self._last_bucket = BucketFacts()
+            return None
+        backup = self._observe_backup(record)
+        if backup is not None:
+            # Otherwise, a single late answer would let the members start in spite of another history.
+            self._last_bucket = replace(backup.bucket, problem="", is_readable=False, is_awaited=False)
+        return backup
 
     def _recently_answered(self, answering: Collection[int]) -> frozenset[int]:
         """Note which members answer now, and return the others that did within MEMBER_TIMEOUT."""

@@ -177,4 +177,4 @@ def _problems(record: Record, facts: Facts, quorum: QuorumFacts) -> Iterator[str
     if not_answering := missing_or_unhealthy - facts.members.keys() - facts.expired:
         yield no_answer_message(not_answering)
     if request := record.open_request:
-        yield missing_source_message(request)
+        yield missing_source_message(request, facts.bucket)

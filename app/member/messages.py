@@ -76,6 +76,7 @@ class Begin:
     data_epoch: int  # of these data; 0: they are not this deployment's
     bump: int  # added to their revisions, so that no revision is used twice
     back: bool = False  # whether the count goes back to that of these data, even if replicas know a larger one
+    merge: bool = False  # whether each counter continues from its total in the bucket, if that is larger
 
 
 OWN_DATA = "here"

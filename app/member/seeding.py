@@ -5,6 +5,9 @@ be counted, and the key `epoch` says what was restored. Nobody counts until the 
 they remember (see `service/epochs.py`).
 """
 
+import json
+from collections.abc import Mapping
+
 from member import command
 from member.addresses import PEER_PORT, url_of
 from member.command import FirstMember
@@ -18,6 +21,9 @@ from service.epochs import FIRST_EPOCH, Epoch, View, count_epoch_of_format_1, ne
 # Seconds to wait for backup's next bytes. Before it sends the first ones, it reads the whole file, which may have 8 GiB
 # and be on a slow share.
 _DOWNLOAD_TIMEOUT = 300.0
+
+# The totals that one request reads.
+_TOTALS_PER_PAGE = 5000
 
 
 def begin_epoch(member: MemberSettings, data_dir: DataDir, order: Begin) -> None:
@@ -43,7 +49,20 @@ def begin_epoch(member: MemberSettings, data_dir: DataDir, order: Begin) -> None
             with journal.open("rb") as lines:
                 last_counted = max(last_counted, etcd.replay_journal(lines))
         write_epoch(etcd, order, last_counted)
+        if order.merge:
+            answer = web.call(f"{member.backup_url}/offsite/totals", _DOWNLOAD_TIMEOUT, member.identity)
+            merge_totals(etcd, json.loads(answer)["totals"])
     data_dir.activate_new(order.epoch)
+
+
+def merge_totals(etcd: StandaloneEtcd, totals: Mapping[str, int | None]) -> None:
+    """Raise each counter to its total in another history, if that is larger. Invalid totals stay as they are."""
+    own_totals = {pair.key: pair.value.strip() for pair in etcd.scan_prefix("n/", _TOTALS_PER_PAGE)}
+    etcd.put_all(
+        (f"n/{name}", str(total))
+        for name, total in totals.items()
+        if total and (own := own_totals.get(f"n/{name}".encode(), b"0")).isdigit() and total > int(own)
+    )
 
 
 def last_counted_revision(etcd: StandaloneEtcd) -> int:
@@ -67,7 +86,7 @@ def write_epoch(etcd: StandaloneEtcd, order: Begin, last_counted: int) -> None:
     count_epoch = stored.count_epoch if stored and not stored.format_1 else 0
     if order.back:
         epoch = Epoch(order.epoch, new_count_epoch(count_epoch))
-    elif not order.data_epoch:  # the data are empty, or of another deployment
+    elif order.merge or not order.data_epoch:  # the data are of two histories, of another deployment, or empty
         epoch = Epoch(order.epoch, count_epoch, View())
     elif stored and stored.restored_view:  # their count was still being recovered, from the data that this view names
         epoch = Epoch(order.epoch, count_epoch, stored.restored_view)

@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
@@ -96,6 +97,12 @@ class StandaloneEtcd:
         operations: list[Any] = [{"requestDeleteRange": _range(prefix)} for prefix in deleted_prefixes]
         operations += [{"requestPut": {"key": _encode(key), "value": _encode(value)}} for key, value in puts.items()]
         self._call("kv/txn", {"success": operations})
+
+    def put_all(self, pairs: Iterable[tuple[str, str]]) -> None:
+        """Write any number of keys, in as many transactions as they need."""
+        remaining = iter(pairs)
+        while batch := dict(islice(remaining, _MAX_OPERATIONS)):
+            self.write(batch)
 
     def replay_journal(self, lines: Iterable[bytes]) -> int:
         """Apply all changes of a journal. Returns its last revision, or 0 if it is empty."""

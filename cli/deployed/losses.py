@@ -1,4 +1,4 @@
-"""The counters that a command would delete or set back, as the question before it names them."""
+"""The counters that a command would delete, set back or merge, as the question before it names them."""
 
 from collections.abc import Sequence
 
@@ -40,6 +40,17 @@ def describe_difference(current: Totals, restored: Totals, location: str, source
     if behind:
         lines.append(f"Counters that are higher in {source}, and go up: {behind:,}.")
     return "\n".join([*lines, *problems])
+
+
+def describe_histories(own: Totals, other: Totals, location: str) -> str:
+    """Return lines with the counters whose totals differ from those of another history in the bucket."""
+    rows = [
+        (name, f"{format_total(own.of(name))} here,", f"{format_total(other.of(name))} in the bucket")
+        for name in sorted({*own.by_name, *other.by_name})
+        if own.of(name) != other.of(name)
+    ]
+    lines = ["These totals differ:", *_table(rows)] if rows else ["No total differs."]
+    return "\n".join(filter(None, [f"The bucket has another history of the count in {location}.", *lines, own.problem]))
 
 
 def format_name(name: str) -> str:

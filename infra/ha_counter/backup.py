@@ -105,8 +105,10 @@ def _bucket_variables(settings: HaCounterArgs, access_keys: core.Secret) -> dict
         "OFFSITE_URL": settings["offsite_url"],
         "OFFSITE_ENDPOINT": settings["offsite_endpoint"],
         "OFFSITE_REGION": settings["offsite_region"],
+        "OFFSITE_AUTHORITY": settings["offsite_authority"],
         "OFFSITE_OWNER": own_name(),
         "OFFSITE_FORMER_OWNER": settings["offsite_former_owner"],
+        "OFFSITE_READ_ONLY": "true" if settings["offsite_read_only"] else "",
     }
     return {
         **{name: text for name, text in texts.items() if text},

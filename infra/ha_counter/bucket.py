@@ -1,11 +1,17 @@
 """The settings of the bucket that has the copy outside the cluster. Their keys begin with `offsite`."""
 
 import re
+import ssl
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from urllib.parse import urlsplit
 
 _DEFAULT_PORTS = {"http": 80, "https": 443}
+
+REHEARSAL_NOTICE = (
+    "This is a rehearsal (offsiteReadOnly): its numbers repeat production's, and the bucket gets none of them. Send "
+    "no clients here."
+)
 
 
 @dataclass(frozen=True)
@@ -21,7 +27,18 @@ def clean(key: str, text: str) -> str:
     text = re.sub(r"""^(["'])(.*)\1$""", r"\2", text.strip()).strip()
     if key in ("offsiteUrl", "offsiteEndpoint") and (url := re.fullmatch(r"(\w+)://(.+?)/*", text)):
         return f"{url[1].lower()}://{url[2]}"
-    return text
+    return text.lower() if key == "offsiteReadOnly" else text
+
+
+def check_authority(text: str) -> None:
+    """Raise ValueError unless the text is empty, or has certificates as PEM and no private key."""
+    if "PRIVATE KEY" in text:
+        raise ValueError("it has a private key")
+    if text:
+        try:
+            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=text)
+        except (ssl.SSLError, TypeError) as error:  # TypeError if it is not ASCII
+            raise ValueError("it has no certificate") from error
 
 
 def parse_endpoint(text: str) -> BucketServer:

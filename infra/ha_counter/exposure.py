@@ -1,14 +1,16 @@
-"""Warnings about settings that leave the count open to more people than they seem to."""
+"""Warnings about settings that leave the count open to more people than they seem to, and about a rehearsal."""
 
 from collections.abc import Iterator
 
 import pulumi
 
+from ha_counter.bucket import REHEARSAL_NOTICE
 from ha_counter.settings import HaCounterArgs
 
 
 def warn_about_exposure(settings: HaCounterArgs) -> None:
-    for warning in [*exposure_warnings(settings)]:  # all settings are read first, as `resolved` may call this again
+    # All settings are read first, because `resolved` may call this again.
+    for warning in [*exposure_warnings(settings), *([REHEARSAL_NOTICE] if settings["offsite_read_only"] else [])]:
         pulumi.log.warn(warning)
 
 

@@ -85,9 +85,11 @@ class HaCounterArgs(TypedDict, total=False):
     offsite_url: str
     offsite_endpoint: str
     offsite_region: str
+    offsite_authority: str
     offsite_access_key_id: str
     offsite_secret_access_key: str
     offsite_former_owner: str
+    offsite_read_only: bool
     backup_cpu_request: str
     backup_cpu_limit: str
     backup_memory_request: str
@@ -208,8 +210,8 @@ def _problems(key: str, text: str) -> list[str]:
     if key == "clients":
         return [*client_problems(text)]
     rule = _rule(key)
-    # People also write keys into a bucket's URL, before an @ or after a ?.
-    may_be_secret = key in SECRET_KEYS or (key.startswith("offsite") and re.search("[@?]", text))
+    # People also write keys into a bucket's URL, before an @ or after a ?, and mix up the files of an authority.
+    may_be_secret = key in SECRET_KEYS or (key.startswith("offsite") and re.search("[@?]|-----BEGIN", text))
     return (
         []
         if rule.accepts(text)
@@ -241,7 +243,7 @@ def _required_bucket_keys(texts: Mapping[str, str], outputs: Iterable[str]) -> S
 
     Without access keys, backup's S3 client would ask the node's metadata service for the node's own.
     """
-    given = [*outputs, *(key for key, text in texts.items() if text and key in _KEYS)]
+    given = [*outputs, *(key for key, text in texts.items() if text not in ("", "false") and key in _KEYS)]
     return ("offsiteUrl", *BUCKET_KEYS) if any(key.startswith("offsite") for key in given) else ()
 
 
@@ -293,6 +295,7 @@ _ONLY_WITH = {
     **{f"{image}Image": ("imageDelivery", "existing") for image in ("counter", "etcd", "controller", "backup", "nfs")},
     "snapshotExport": ("snapshotVolume", "export"),
     "snapshotClaim": ("snapshotVolume", "claim"),
+    "offsiteFormerOwner": ("offsiteReadOnly", "false"),
 }
 
 
@@ -464,9 +467,15 @@ _RULES = {
         'http://10.0.0.7:3900, or "" for Amazon S3',
     ),
     "offsiteRegion": _text('a region like "eu-central-1", or "" for us-east-1', r"[\w-]*"),
+    "offsiteAuthority": _parsed_by(
+        bucket.check_authority,
+        'the certificate of the server\'s authority as PEM, without a private key, or "". To set it from a file, type '
+        "`pulumi config set offsiteAuthority < FILE`",
+    ),
     "offsiteAccessKeyId": _text(f"the ID of an access key for the bucket. {_NO_IDENTITIES}", r"[!-~]*"),
     "offsiteSecretAccessKey": _text(f"the secret of that access key, without spaces. {_NO_IDENTITIES}", r"[!-~]*"),
     "offsiteFormerOwner": _text('PROJECT/STACK, like "ha-counter/prod", or ""', r"|[\w.-]+/[\w.-]+"),
+    "offsiteReadOnly": _one_of("true", "false"),
 }
 
 

@@ -39,7 +39,8 @@ def test_unset_variables_have_defaults():
         "scratch_dir": Path("/scratch"),
         "snapshot_interval": 300,
         "offsite_region": "us-east-1",
-        **{f"offsite_{name}": "" for name in ("url", "endpoint", "owner", "former_owner")},
+        "offsite_read_only": False,
+        **{f"offsite_{name}": "" for name in ("url", "endpoint", "authority", "owner", "former_owner")},
         **{f"offsite_{name}": "" for name in ("access_key_id", "secret_access_key")},
     }
     assert asdict(parse_environment(controller.Settings, CONTROLLER)) == common | {
@@ -71,6 +72,8 @@ def test_certificate_enables_tls(identities):
         (backup.Settings, BACKUP, "OFFSITE_URL", "https://numbers/prod"),
         (backup.Settings, BACKUP, "OFFSITE_ENDPOINT", "http://garage:99999"),
         (backup.Settings, BACKUP, "OFFSITE_OWNER", "prod"),
+        (backup.Settings, BACKUP, "OFFSITE_AUTHORITY", "ca.pem"),
+        (backup.Settings, BACKUP, "OFFSITE_READ_ONLY", "yes"),
         (controller.Settings, CONTROLLER, "BACKUP_URL", "etcd-backup:8080"),
         *(
             (counter.Settings, COUNTER, "ETCD_ENDPOINTS", value)

@@ -3,14 +3,16 @@
 import json
 from base64 import b64decode
 
+import pulumi
 import pytest
 from pulumi.runtime.rpc import unwrap_rpc_secret
 
-from ha_counter.bucket import parse_endpoint
+from ha_counter.bucket import REHEARSAL_NOTICE, parse_endpoint
 from ha_counter.network_policies import _bucket_egress
-from ha_counter.settings import add_defaults
-from tests.infra.configs import config_run
-from tests.infra.program_run import SECRET, readable_inputs
+from ha_counter.settings import add_defaults, config_key
+from tests.app.identities import Identities
+from tests.infra.configs import config_run, dev_config
+from tests.infra.program_run import SECRET, readable_inputs, run_program
 from tests.infra.test_ha_counter import run_with
 from tests.infra.test_settings import REQUIRED, problems_of
 from tools.errors import CommandError
@@ -26,6 +28,7 @@ BUCKET = {"offsite_url": "s3://numbers/prod", "offsite_access_key_id": "me", "of
         ("offsite_endpoint", "'https://s3.example.com/'", "https://s3.example.com"),
         ("offsite_endpoint", "http://[fd00::7]:3900", "http://[fd00::7]:3900"),
         ("offsite_secret_access_key", "ab+c/\n", "ab+c/"),
+        ("offsite_read_only", " True", True),
     ],
 )
 def test_values_are_accepted_as_people_type_them(name, typed, meant):
@@ -47,6 +50,13 @@ def test_values_are_accepted_as_people_type_them(name, typed, meant):
         ({"offsite_endpoint": "https://me:sesame@a.b"}, ["offsiteEndpoint is invalid: "]),
         ({"offsite_secret_access_key": "open\nsesame"}, ["offsiteSecretAccessKey is invalid: "]),
         ({"offsite_former_owner": "prod"}, ["offsiteFormerOwner is 'prod': it must be PROJECT/STACK"]),
+        ({"offsite_authority": "ca.pem"}, ["offsiteAuthority is 'ca.pem': it must be the certificate"]),
+        ({"offsite_authority": "-----BEGIN PRIVATE KEY-----\nsesame"}, ["offsiteAuthority is invalid: "]),
+        ({"offsite_read_only": "yes"}, ["offsiteReadOnly is 'yes': it must be true or false"]),
+        (
+            {"offsite_read_only": True, "offsite_former_owner": "a/b"},
+            ["offsiteFormerOwner is 'a/b': it must be empty, since offsiteReadOnly is 'true'"],
+        ),
         ({"offsite_url": ""}, ["offsiteUrl is not set"]),
         (
             {"offsite_access_key_id": "", "offsite_secret_access_key": " "},
@@ -63,6 +73,21 @@ def test_mistakes_are_explained_without_quoting_keys(changes, beginnings):
 
     assert [problem[: len(beginning)] for problem, beginning in zip(problems, beginnings, strict=True)] == beginnings
     assert "sesame" not in str(problems)
+
+
+def test_rehearsal_is_announced_and_reaches_backup(tmp_path, monkeypatch):
+    warnings, authority = [], Identities(tmp_path).make("root").authorities.read_text()
+    monkeypatch.setattr(pulumi.log, "warn", lambda text, *_: warnings.append(text))
+    bucket = {config_key(name): value for name, value in BUCKET.items()}
+
+    run = run_program(dev_config() | bucket | {"offsiteReadOnly": "true", "offsiteAuthority": authority})
+
+    [container] = run.find("kubernetes:apps/v1:Deployment", "etcd-backup").inputs["spec"]["template"]["spec"][
+        "containers"
+    ]
+    variables = {each["name"]: each.get("value") for each in container["env"]}
+    assert (variables["OFFSITE_READ_ONLY"], variables["OFFSITE_AUTHORITY"]) == ("true", authority.strip())
+    assert warnings.count(REHEARSAL_NOTICE) == 1
 
 
 def test_keys_are_only_in_secret():

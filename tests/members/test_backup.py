@@ -154,7 +154,7 @@ def test_export_includes_increments_of_format_1_replicas(start_cluster, start_ba
         wait_for_count(45, backup)
     assert [one["count"] for one in backup.overview()["snapshots"]] == [42], "the journal has the rest"
     assert backup.export("latest")["count"] == 45
-    assert backup.totals_in(backup.find_snapshot("latest")) == {"": 42}
+    assert backup.totals_in(backup.find_snapshot("latest").name) == {"": 42}
 
 
 def put_totals(endpoints, totals):
@@ -197,7 +197,7 @@ def test_snapshot_of_earlier_release_has_totals_without_etcd(start_cluster, star
     second = start_backup(cluster.endpoints)
     wait_until(second._is_loaded.is_set, "backup has read the volume")
     snapshot = second.find_snapshot("latest")
-    assert (snapshot.named_counters, second.totals_in(snapshot)) == (None, {"credit-notes": 311, "": 1})
+    assert (snapshot.named_counters, second.totals_in(snapshot.name)) == (None, {"credit-notes": 311, "": 1})
 
 
 def test_restore_names_the_counters_that_go_back(start_cluster, start_backup, monkeypatch):

@@ -1,28 +1,36 @@
 """Backup with a real etcd and a real S3 server: what reaches the bucket, and what comes back from it."""
 
 import base64
+import math
 import secrets
 import shutil
 import socket
 import time
 from contextlib import closing, suppress
 from datetime import timedelta
+from types import SimpleNamespace
 
 import pytest
 from aetcd.rpc import TxnRequest
 from obstore.store import S3Store
+from prometheus_client import generate_latest
 
 from backup import backlog
 from backup.offsite import offsite
+from backup.offsite.bucket import BEGINNING, Bucket, OffsiteError
 from backup.problems import SnapshotError
 from etcd import keys
 from etcd.client import EtcdClient
 from etcd.endpoints import Endpoint
-from etcd.operations import put
+from etcd.operations import delete, put
 from local.garage import BUCKET, REGION, running_garage
 from member import journal
+from member.messages import DataVersion
 from service.epochs import View, parse_epoch
-from tests.members.cluster import wait_until
+from tests.app.identities import Identities
+from tests.members.bucket_proxy import bucket_proxy, with_object_lock, without_checksums
+from tests.members.cluster import TIMEOUT, wait_until
+from tests.monitoring.promtool import alert_errors
 from tests.ports import unused_ports
 from tools import conda_forge
 
@@ -43,13 +51,13 @@ def objects(garage):
 
 @pytest.fixture
 def start(start_backup, garage, monkeypatch):
-    """Start a backup with a bucket. By default, its volume is new, and its etcd does not answer."""
+    """Start a backup with a bucket. By default, its volume is new, its etcd does not answer, and there is no record."""
     monkeypatch.setattr(offsite, "INTERVAL", 0.1)
     monkeypatch.setattr(offsite, "CHECK_INTERVAL", 0.3)
     monkeypatch.setattr(offsite, "MAX_STARTUP_WAIT", 600)
     monkeypatch.setattr("etcd.client.CALL_TIMEOUT", 5.0)
 
-    def start(endpoints=(), volume="", **changes):
+    def start(endpoints=(), volume="", *, has_controller=True, **changes):
         settings = {
             "offsite_url": f"s3://{BUCKET}/prod",
             "offsite_endpoint": garage.endpoint,
@@ -59,7 +67,11 @@ def start(start_backup, garage, monkeypatch):
             "offsite_owner": "numbers/prod",
         }
         endpoints = endpoints or [Endpoint("127.0.0.1", next(unused_ports()))]
-        return start_backup(endpoints, volume or secrets.token_hex(4), **settings | changes)
+        backup = start_backup(endpoints, volume or secrets.token_hex(4), **settings | changes)
+        assert backup._is_loaded.wait(TIMEOUT)
+        if has_controller:
+            backup.note_record(cluster=0, epoch=0)
+        return backup
 
     return start
 
@@ -84,12 +96,9 @@ class Running:
 
     def totals_in(self, backup):
         """Return the totals with which an epoch would begin from a backup's volume."""
-        snapshot = backup.find_snapshot("latest")
-        totals = backup.totals_in(snapshot) | {
-            keys.counter_name(key): int(value)
-            for key, value in changes_after_snapshot(backup).items()
-            if key.startswith(keys.TOTAL_PREFIX)
-        }
+        return self.own_totals(backup.totals_in("latest"))
+
+    def own_totals(self, totals):
         return {name.removeprefix(self.prefix): total for name, total in totals.items() if name.startswith(self.prefix)}
 
     def close(self):
@@ -130,7 +139,7 @@ def wait_until_filled(backup):
     def is_filled():
         with suppress(SnapshotError):
             overviews.append(backup.overview())
-            return overviews[-1]["newest"]
+            return overviews[-1]["newest"] and not overviews[-1]["offsite"]["is_awaited"]
 
     wait_until(is_filled, "backup has filled its volume")
     return overviews[-1]
@@ -282,10 +291,9 @@ def test_wrong_setting_is_named_and_begins_nothing(start, mistake, reason, detai
 
     assert detail in problem
     assert metric(backup, "backup_offsite_problem").labels == {"reason": reason}
-    with pytest.raises(SnapshotError, match=reason):
-        backup.overview()
+    assert backup.overview()["offsite"]["is_awaited"]
     monkeypatch.setattr(offsite, "MAX_STARTUP_WAIT", 0)
-    assert backup.overview()["offsite"]["problem"] == problem
+    assert not backup.overview()["offsite"]["is_awaited"]
     assert_no_epoch_begins_empty(backup)
 
 
@@ -370,11 +378,16 @@ def test_takeover_continues_and_stops_former_owner(running, start):
     assert "has the count of numbers/new" in wait_for_problem(running.backup, "another stack owns the bucket")
 
 
-def test_later_epoch_in_bucket_is_reported(running, objects):
-    name = names(objects, "snapshots")[-1]
-    objects.copy(name, f"snapshots/E000009-R{1:020}-C{1:016x}-20300101T000000Z-00/numbers/prod.db")
+# The first objects of another history.
+OTHER_SNAPSHOT = f"snapshots/E000009-R{1:020}-C{1:016x}-20300101T000000Z-00/numbers/prod.db"
+OTHER_PIECE = f"journal/E000009-R{1:020}-C{1:016x}-00"
 
-    assert "its epoch 9" in wait_for_problem(running.backup, "another deployment is counting")
+
+@pytest.mark.parametrize("other_object", [OTHER_SNAPSHOT, OTHER_PIECE], ids=["snapshot", "only a journal"])
+def test_other_history_stops_uploads_until_deleted(running, objects, other_object):
+    objects.put(other_object, b"")
+
+    assert "in epoch 9" in wait_for_problem(running.backup, "another deployment is counting")
 
     before = objects.list().collect()
     revision = running.write(invoices=2)
@@ -382,3 +395,100 @@ def test_later_epoch_in_bucket_is_reported(running, objects):
     running.backup._offsite._upload_journal()
     assert objects.list().collect() == before
     assert bucket_of(running.backup)["last_epoch"] == 9
+    objects.delete(other_object)
+    wait_until_copied(running.backup)
+
+
+def test_empty_volume_waits_for_the_record(running, start):
+    running.backup.close()
+    backup = start(has_controller=False)
+    wait_until(lambda: bucket_of(backup)["is_readable"], "backup has read the bucket")
+    backup._offsite._fill_volume()
+
+    backup.note_record(cluster=1, epoch=1)
+
+    assert backup.overview()["offsite"]["has_other_history"]
+    wait_for_problem(backup, "another deployment is counting")
+    assert_no_epoch_begins_empty(backup)
+
+
+def test_totals_in_bucket_are_always_current(running):
+    assert running.own_totals(running.backup.totals_in_bucket()) == {"invoices": 1, "orders": 1}
+    running.etcd.transact(TxnRequest(success=[delete(keys.total_key(f"{running.prefix}orders"))]))
+    running.count(invoices=2)
+    assert running.own_totals(running.backup.totals_in_bucket()) == {"invoices": 2}
+
+
+@pytest.mark.parametrize(("prefix", "detail"), [("prod", "the count of this stack"), ("typo", "has no count")])
+def test_read_only_outside_a_rehearsal_is_reported(running, start, garage, prefix, detail):
+    running.backup.close()
+    before = garage.client().list().collect()
+    settings = {"offsite_url": f"s3://{BUCKET}/{prefix}", "offsite_read_only": True}
+
+    waiting, counting = start(**settings), start(running.endpoints, **settings)
+
+    for backup in (waiting, counting):
+        assert detail in wait_for_problem(backup, "offsiteReadOnly is set")
+    assert_no_epoch_begins_empty(waiting)
+    assert garage.client().list().collect() == before
+
+
+@pytest.mark.parametrize(
+    ("former_owner", "reason"), [("", "another stack owns"), ("numbers/prod", "another deployment is counting")]
+)
+def test_former_rehearsal_does_not_take_the_bucket(running, start, former_owner, reason):
+    rehearsal = start(volume="rehearsal", offsite_owner="numbers/rehearsal", offsite_read_only=True)
+    wait_until_filled(rehearsal)
+    assert running.totals_in(rehearsal) == {"invoices": 1, "orders": 1}
+    rehearsal.close()
+
+    backup = start(volume="rehearsal", offsite_owner="numbers/rehearsal", offsite_former_owner=former_owner)
+    backup.note_record(cluster=1, epoch=bucket_of(rehearsal)["last_epoch"] + 1)
+
+    wait_for_problem(backup, reason)
+    assert bucket_of(backup)["has_other_history"]
+
+
+def test_refused_snapshots_alert_while_journal_arrives(running, start, garage, monkeypatch, tmp_path):
+    running.backup.close()
+    limit = math.inf
+
+    with bucket_proxy(garage.endpoint, lambda _, __, body: (413, b"") if len(body) > limit else None) as url:
+        backup = start(running.endpoints, offsite_url=f"s3://{BUCKET}/proxied", offsite_endpoint=url)
+        wait_until_copied(backup)
+        limit = 10_000
+        monkeypatch.setattr(offsite, "SNAPSHOT_LIFETIME", timedelta())
+        assert "accept requests of 6 MiB" in wait_for_problem(backup, "the bucket refuses a request")
+        running.write(orders=2)
+        wait_until_copied(backup)
+        metrics = generate_latest(backup._metrics.registry).decode()
+
+    if shutil.which("promtool"):
+        assert alert_errors(metrics, "the bucket refuses a request", tmp_path) == ""
+
+
+def bucket_behind(url, garage, **settings):
+    keys = {"offsite_access_key_id": garage.access_key_id, "offsite_secret_access_key": garage.secret_access_key}
+    place = {"offsite_url": f"s3://{BUCKET}", "offsite_endpoint": url, "offsite_region": REGION, "offsite_owner": "a/b"}
+    return Bucket(SimpleNamespace(**{"offsite_authority": ""} | place | keys | settings))
+
+
+@pytest.mark.parametrize("size", [100, 11 << 20], ids=["one request", "multipart"])
+@pytest.mark.parametrize("refusal", [with_object_lock, without_checksums])
+def test_checksums_are_sent_only_where_required(garage, refusal, size):
+    content = secrets.token_bytes(size)
+    with bucket_proxy(garage.endpoint, refusal) as url:
+        bucket = bucket_behind(url, garage)
+
+        bucket.add_piece(DataVersion(1, 1), 1, content)
+
+        [piece] = bucket.pieces(BEGINNING)
+        assert b"".join(bucket.read(piece.name)) == content
+
+
+def test_own_authority_is_trusted_only_if_set(garage, tmp_path):
+    identity = Identities(tmp_path).make("root")
+    with bucket_proxy(garage.endpoint, identity=identity) as url:
+        with pytest.raises(OffsiteError, match="set offsiteAuthority"):
+            bucket_behind(url, garage).snapshots(BEGINNING)
+        assert bucket_behind(url, garage, offsite_authority=identity.authorities.read_text()).snapshots(BEGINNING) == []

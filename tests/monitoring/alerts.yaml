@@ -389,6 +389,34 @@ tests:
             exp_annotations:
               summary: "The copy of n in the bucket is 5m 30s old or more. Known problem: the keys are refused."
               runbook: docs/alerts.md#offsitecopytooold
+  - name: OffsiteProblemLasts
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'backup_offsite_age_seconds{namespace="n", pod="b"}', values: 1x30}
+      - {series: 'backup_offsite_problem{namespace="n", pod="b", reason="none"}', values: 1x9 stale _x9 1x10}
+      - series: backup_offsite_problem{namespace="n", pod="b", reason="the bucket refuses a request"}
+        values: _x10 1x9 stale
+    promql_expr_test:
+      - {eval_time: 14m, expr: *firing, exp_samples: []}
+      - eval_time: 15m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="OffsiteProblemLasts"}', value: 1}
+      - {eval_time: 20m, expr: *firing, exp_samples: []}
+  - name: OffsiteProblemLasts, with offsiteReadOnly in a rehearsal and in production
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'backup_offsite_age_seconds{namespace="rehearsal", pod="b"}', values: NaN NaN NaN NaN NaN NaN NaN}
+      - {series: 'backup_offsite_problem{namespace="rehearsal", pod="b", reason="none"}', values: 1x6}
+      - {series: 'backup_offsite_age_seconds{namespace="n", pod="b"}', values: NaN NaN NaN NaN NaN NaN NaN}
+      - {series: 'backup_offsite_problem{namespace="n", pod="b", reason="offsiteReadOnly is set"}', values: 1x6}
+    promql_expr_test:
+      - eval_time: 6m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="OffsiteProblemLasts"}', value: 1}
   - name: BackupChainBroken
     interval: 1m
     input_series:

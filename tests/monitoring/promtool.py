@@ -1,20 +1,52 @@
 """Prometheus' promtool, which checks rules and metrics. Debian has a package with it."""
 
+import json
 import os
 import shutil
 import subprocess
 import sys
+from pathlib import Path
+
+from prometheus_client.parser import text_string_to_metric_families
 
 from local.machine import packages
 from tools.errors import exit_code
 
 _PACKAGES = {"promtool": "prometheus", "node": "nodejs"}
 
+RULES = Path(__file__).parents[2] / "monitoring" / "rules.yaml"
+
 
 def promtool_errors(*arguments: str) -> str:
     """Run promtool, and return its errors, or "" if there are none."""
     result = subprocess.run(["promtool", *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     return result.stdout or "promtool failed without output" if result.returncode != 0 else ""
+
+
+def alert_errors(metrics: str, reason: str, folder: Path) -> str:
+    """Return promtool's errors unless an alert names this reason once backup has had these metrics for five minutes."""
+    series = [
+        (sample.name, [f"{name}={json.dumps(value)}" for name, value in sample.labels.items()], sample.value)
+        for family in text_string_to_metric_families(metrics)
+        for sample in family.samples
+        if sample.name.startswith("backup_offsite_")
+    ]
+    test = {
+        "interval": "1m",
+        "input_series": [
+            {"series": f"{name}{{{','.join(labels)}}}", "values": " ".join([str(value)] * 6)}
+            for name, labels, value in series
+        ],
+        "promql_expr_test": [
+            {
+                "expr": 'group by (reason) (ALERTS{alertstate="firing", alertname=~"Offsite.*"})',
+                "eval_time": "5m",
+                "exp_samples": [{"labels": f'{{reason="{reason}"}}', "value": 1}],
+            }
+        ],
+    }
+    (folder / "alert.json").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [test]}), encoding="utf-8")
+    return promtool_errors("test", "rules", str(folder / "alert.json"))
 
 
 def install() -> None:

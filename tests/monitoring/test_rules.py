@@ -18,9 +18,8 @@ from etcd.client import EtcdClient
 from etcd.endpoints import Endpoint
 from tests.docs.pages import ROOT
 from tests.docs.test_links import leads_somewhere
-from tests.monitoring.promtool import promtool_errors
+from tests.monitoring.promtool import RULES, promtool_errors
 
-RULES = ROOT / "monitoring" / "rules.yaml"
 DASHBOARD = ROOT / "monitoring" / "dashboard.json"
 ALERT_TESTS = Path(__file__).parent / "alerts.yaml"
 

@@ -14,6 +14,7 @@ from backup import commands
 from backup.problems import SnapshotError
 from cli.deployed import backup as local_backup
 from controller.record import ManualRequest, Record, Wish
+from ha_counter.objects import selector_of
 from local.cluster import cluster
 from local.layout import find_or_create
 from ops import commands as make_commands
@@ -48,11 +49,11 @@ class Backup:
     def take_snapshot(self, reason):
         return snapshot(f"snapshot-of-{reason}", 12)
 
-    def find_snapshot(self, name):
-        return name
-
     def totals_in(self, name):
         return {"": 10, "credit-notes": 311, "invoices": 7}
+
+    def totals_in_bucket(self):
+        return {"": 12, "credit-notes": 300, "invoices": 1000, "refunds": 2}
 
     def upload(self, parts):
         return snapshot("snapshot-of-upload", len(b"".join(parts)))
@@ -189,6 +190,42 @@ def test_unconfirmed_restore_changes_nothing(run, kube, capsys, monkeypatch, wor
     assert run("restore", *words) == 1
     assert message in capsys.readouterr().err
     assert kube.manual_requests == []
+
+
+@pytest.fixture
+def other_history(backup):
+    backup.overview = Mock(return_value=backup.overview("") | {"offsite": {"has_other_history": True}})
+
+
+@pytest.mark.parametrize(("members_answer", "own_total"), [(True, 351), (False, 311)])
+@pytest.mark.usefixtures("other_history")
+def test_merge_names_totals_that_differ(run, kube, capsys, monkeypatch, members_answer, own_total):
+    monkeypatch.setattr(sys, "stdin", io.StringIO())
+    kube.totals = kube.totals if members_answer else "no member answers"
+    assert run("restore", "--snapshot=latest") == 1
+    error = capsys.readouterr().err
+    assert f"  credit-notes  {own_total} here,   300 in the bucket\n  invoices        7 here, 1,000 in" in error
+    assert ("(no name)" in error) != members_answer
+    assert "If the other deployment has stopped" in error
+    assert kube.manual_requests == []
+
+
+@pytest.mark.parametrize(
+    ("words", "is_refused"),
+    [(["--snapshot=latest"], True), (["--empty", "--count=continue"], True), (["--empty", "--count=back"], False)],
+)
+@pytest.mark.usefixtures("other_history")
+def test_only_a_merge_needs_the_bucket(run, kube, backup, capsys, words, is_refused):
+    backup.totals_in_bucket = Mock(side_effect=SnapshotError("another stack owns the bucket"))
+    assert run("restore", *words, "--yes") == int(is_refused)
+    assert ("another stack owns" in capsys.readouterr().err) == (kube.manual_requests == []) == is_refused
+
+
+@pytest.mark.usefixtures("backup")
+def test_restore_without_replicas_does_not_await_them(run, kube, capsys):
+    kube.delete(*kube.list("v1", "Pod", NAMESPACE, selector_of("counter")))
+    assert run("restore", "--snapshot=latest", "--yes") == 0
+    assert "there were no replicas: run `make up" in capsys.readouterr().err
 
 
 @pytest.mark.usefixtures("backup")

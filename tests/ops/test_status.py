@@ -72,6 +72,15 @@ def test_status_shows_the_bucket():
     assert "Bucket    newest copy 75 s old; the keys are refused" in lines
 
 
+def test_status_begins_with_notice_of_rehearsal():
+    backup = {**HEALTHY["backup"], "offsite": {"age": None, "problem": None, "read_only": True}}
+
+    lines = [*status_lines({**HEALTHY, "backup": backup}, Totals({}))]
+
+    assert lines[0].startswith("This is a rehearsal")
+    assert "Bucket    read-only" in lines
+
+
 @pytest.mark.parametrize("answers", [True, False])
 def test_reason_for_unready_pods_is_printed(answers, monkeypatch, capsys):
     def call(*_):

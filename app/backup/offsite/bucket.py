@@ -15,7 +15,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import StrEnum
+from functools import partial
+from io import BytesIO
 from pathlib import Path
+from typing import IO, TYPE_CHECKING
 
 from obstore.exceptions import BaseError
 from obstore.store import S3Store
@@ -24,6 +27,9 @@ from backup.problems import SnapshotError
 from backup.settings import Settings
 from backup.snapshots import Snapshot
 from member.messages import DataVersion
+
+if TYPE_CHECKING:
+    from obstore.store import ClientConfig
 
 _VERSION = r"E(?P<epoch>[0-9]{6,})-R(?P<revision>[0-9]{20})-C(?P<cluster>[0-9a-f]{16})"
 _SNAPSHOT_NAME = re.compile(rf"snapshots/{_VERSION}-(?P<time>[0-9]{{8}}T[0-9]{{6}}Z)-[0-9a-f]+/(?P<owner>.+)\.db")
@@ -55,6 +61,7 @@ class Reason(StrEnum):
     DAMAGED = "the bucket has no usable snapshot"
     OTHER_STACK = "another stack owns the bucket"
     OTHER_DEPLOYMENT = "another deployment is counting"
+    READ_ONLY = "offsiteReadOnly is set"
     LOCAL = "the local backup fails"
 
 
@@ -66,19 +73,18 @@ class OffsiteError(SnapshotError):
 
 
 @dataclass(frozen=True)
-class StoredSnapshot:
+class StoredObject:
+    """A snapshot, or a piece of the journal."""
+
     name: str
-    version: DataVersion
+    version: DataVersion  # for a piece, that of its last line
     cluster: int  # etcd's ID
-    time: datetime  # when it was taken
-    owner: str  # PROJECT/STACK
 
 
 @dataclass(frozen=True)
-class StoredPiece:
-    name: str
-    version: DataVersion  # of its last line
-    cluster: int
+class StoredSnapshot(StoredObject):
+    time: datetime  # when it was taken
+    owner: str  # PROJECT/STACK
 
 
 class Bucket:
@@ -89,16 +95,22 @@ class Bucket:
         self._endpoint = settings.offsite_endpoint or f"https://s3.{settings.offsite_region}.amazonaws.com"
         self._owner = settings.offsite_owner
         bucket, _, prefix = self.url.removeprefix("s3://").partition("/")
-        self._store = S3Store(
+        options: ClientConfig = {"allow_http": True, "read_timeout": _READ_TIMEOUT, "timeout": _REQUEST_TIMEOUT}
+        if settings.offsite_authority:
+            options["root_certificate"] = settings.offsite_authority
+        new_store = partial(
+            S3Store,
             bucket,
             prefix=prefix or None,
             endpoint=self._endpoint,
             region=settings.offsite_region,
             access_key_id=settings.offsite_access_key_id,
             secret_access_key=settings.offsite_secret_access_key,
-            client_options={"allow_http": True, "read_timeout": _READ_TIMEOUT, "timeout": _REQUEST_TIMEOUT},
+            client_options=options,
             retry_config={"max_retries": 1},  # backup tries again itself, and says why
         )
+        self._store = new_store()
+        self._store_with_checksums = new_store(checksum_algorithm="SHA256")
 
     def snapshots(self, since: DataVersion) -> list[StoredSnapshot]:
         """Return the snapshots that have at least this version, the newest first."""
@@ -113,13 +125,20 @@ class Bucket:
         ]
         return sorted(snapshots, key=lambda snapshot: snapshot.version, reverse=True)
 
-    def pieces(self, after: DataVersion) -> Iterator[StoredPiece]:
+    def pieces(self, after: DataVersion) -> Iterator[StoredObject]:
         """Yield the pieces of the journal that have changes after this version, the oldest first."""
         first = DataVersion(after.epoch, after.revision + 1)
         with self._translate_errors():
             for page in self._store.list("journal", offset=f"journal/{_format(first)}"):
                 names = (_PIECE_NAME.fullmatch(each["path"]) for each in page)
-                yield from (StoredPiece(name[0], *_parse(name)) for name in names if name)
+                yield from (StoredObject(name[0], *_parse(name)) for name in names if name)
+
+    def newest_object(self, newest_snapshot: StoredSnapshot | None) -> StoredObject | None:
+        """Return an object of the bucket's last epoch. An epoch's journal may arrive long before its snapshot."""
+        newest: StoredObject | None = newest_snapshot
+        while piece := next(self.pieces(DataVersion(newest.version.epoch + 1, 0) if newest else BEGINNING), None):
+            newest = piece
+        return newest
 
     def read(self, name: str) -> Iterator[bytes]:
         """Yield an object's content in blocks."""
@@ -131,15 +150,29 @@ class Bucket:
         version, time = DataVersion(snapshot.epoch, snapshot.revision), snapshot.time.astimezone(UTC)
         folder = f"{_format(version)}-C{snapshot.cluster:016x}-{time:%Y%m%dT%H%M%SZ}-{secrets.token_hex(4)}"
         name = f"snapshots/{folder}/{self._owner}.db"
-        with file.open("rb") as content, self._translate_errors():
-            self._store.put(name, content, max_concurrency=_CONCURRENT_PARTS)
+        with file.open("rb") as content:
+            self._put(name, content)
         return StoredSnapshot(name, version, snapshot.cluster, time, self._owner)
 
     def add_piece(self, version: DataVersion, cluster: int, lines: bytes) -> None:
         """Upload lines of the journal. `version` is that of the last one."""
-        name = f"journal/{_format(version)}-C{cluster:016x}-{secrets.token_hex(4)}"
-        with self._translate_errors():
-            self._store.put(name, lines, max_concurrency=_CONCURRENT_PARTS)
+        self._put(f"journal/{_format(version)}-C{cluster:016x}-{secrets.token_hex(4)}", BytesIO(lines))
+
+    def _put(self, name: str, content: IO[bytes]) -> None:
+        """Upload an object. Checksums are sent once the server has asked for them, as it does with Object Lock.
+
+        They are not sent from the beginning, because some servers refuse them.
+        """
+        store = self._store
+        try:
+            with self._translate_errors():
+                store.put(name, content, max_concurrency=_CONCURRENT_PARTS)
+        except OffsiteError as error:
+            if store is self._store_with_checksums or not re.search("checksum|Content-MD5", str(error), re.IGNORECASE):
+                raise
+            self._store = self._store_with_checksums
+            content.seek(0)
+            self._put(name, content)
 
     @contextmanager
     def _translate_errors(self) -> Iterator[None]:
@@ -157,7 +190,9 @@ def _explain(error: str) -> tuple[Reason, str]:
     if status is None:
         # The last of the nested errors is the cause, such as "Connection refused".
         causes = re.findall(r'(?:message|error): "(.+)"|(TimedOut|InvalidCertificate\(\s*\w+)', error)
-        return Reason.NO_ANSWER, " ".join("".join(causes[-1]).split()) if causes else error.partition("\n")[0]
+        cause = " ".join("".join(causes[-1]).split()) if causes else error.partition("\n")[0]
+        hint = ". If its certificate is from an authority of your own, set offsiteAuthority"
+        return Reason.NO_ANSWER, cause + hint if "UnknownIssuer" in cause else cause
     answer = [match[1] for tag in ("Code", "Message") if (match := re.search(f"<{tag}>(.*?)</{tag}>", error))]
     detail = ", ".join([status[1], *answer]).rstrip(".")
     if "NoSuchBucket" in detail:
@@ -167,6 +202,8 @@ def _explain(error: str) -> tuple[Reason, str]:
         return Reason.FULL, detail
     if status[1].startswith(("401", "403")):
         return Reason.KEYS, f"{detail}. Check offsiteAccessKeyId, offsiteSecretAccessKey, and the key's rights"
+    if status[1].startswith("413"):
+        return Reason.REFUSED, f"{detail}. Have the server, or the proxy in front of it, accept requests of 6 MiB"
     if status[1].startswith("5"):
         return Reason.NO_ANSWER, detail
     return Reason.REFUSED, f"{detail}. Check offsiteRegion and offsiteEndpoint"

@@ -1,20 +1,23 @@
-"""The way back from the bucket: its best data are put on backup's volume, as a snapshot and a file of the journal.
+"""The ways back from the bucket.
 
-The controller and the members then find them there, like any others.
+Its best data are put on backup's volume, as a snapshot and a file of the journal. The controller and the members then
+find them there, like any others. If they are another history's, only their totals are read, and nothing is kept.
 """
 
 import base64
 import logging
 import shutil
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
+from itertools import takewhile
 from pathlib import Path
+from typing import TypeVar
 
 from backup import import_export, member_snapshot
-from backup.count_at_revision import CountAtRevision
-from backup.journal import add_file, last_revision
-from backup.offsite.bucket import BEGINNING, Bucket, OffsiteError, Reason, StoredPiece, StoredSnapshot
+from backup.journal import add_file, last_revision, totals_after
+from backup.offsite.bucket import BEGINNING, Bucket, OffsiteError, Reason, StoredObject, StoredSnapshot
 from backup.settings import Settings
 from backup.snapshots import Snapshot, Snapshots
 from etcd import keys
@@ -24,39 +27,42 @@ from member.messages import DataVersion
 from member.standalone_etcd import BadDataError
 from service import files
 from service.epochs import Epoch, View
+from service.tls import Identity
 
 _log = logging.getLogger(__name__)
 
 # The log shows the progress after so many pieces. An hour has up to 1,200.
 _PIECES_PER_REPORT = 100
 
+_Content = TypeVar("_Content")
+
 
 class Downloader:
-    """Fills backup's volume from the bucket. For use by one thread.
-
-    Attributes:
-        last_epoch: The epoch of the newest piece of the journal that was seen, or 0.
-    """
+    """Reads the bucket's data. `stored_snapshots` are always the bucket's, the newest first."""
 
     def __init__(self, settings: Settings, bucket: Bucket, snapshots: Snapshots, write_lock: threading.Lock) -> None:
         """`write_lock` is held while files are added to the volume, but never while the bucket is called."""
-        self.last_epoch = 0
         self._identity = settings.identity
         self._scratch = settings.scratch_dir / "offsite"
+        self._scratch_lock = threading.Lock()
         self._bucket = bucket
         self._snapshots = snapshots
         self._write_lock = write_lock
         self._damaged: set[str] = set()
+        # A merge asks twice, for its question and for the new epoch, and a download may take minutes.
+        self._last_read: tuple[StoredSnapshot, dict[str, int | None]] | None = None
 
     def fill_volume(self, stored_snapshots: Sequence[StoredSnapshot]) -> None:
-        """Add what the bucket has beyond the volume's data. `stored_snapshots` are the bucket's, the newest first.
+        """Add what the bucket has beyond the volume's data.
 
-        Raises FAILURES, also if the bucket has data, but the volume is left without a snapshot.
+        Raises FAILURES, also if the volume is left without a snapshot.
         """
-        self._scratch.mkdir(exist_ok=True)
-        try:
-            file, own = self._scratch / "snapshot.db", self._snapshots.newest()
-            if content := self._download_newer_snapshot(stored_snapshots, file):
+        own = self._snapshots.newest()
+        newer_snapshots = takewhile(lambda stored: own is None or _is_newer(stored, own), stored_snapshots)
+        with self._scratch_file() as file:
+            if downloaded := self._download_first_valid(newer_snapshots, file, import_export.verify):
+                stored, content = downloaded
+                content = replace(content, epoch=stored.version.epoch, cluster=stored.cluster, as_of=stored.time)
                 # The journal comes first. Without it, the snapshot would pass for all that there is.
                 self._add_journal(content.cluster, DataVersion(content.epoch, content.revision))
                 with self._write_lock:
@@ -64,51 +70,69 @@ class Downloader:
             elif own is not None:
                 end = last_revision(self._snapshots.folder, own.cluster, own.revision)
                 self._add_journal(own.cluster, DataVersion(own.epoch, end))
-            elif stored_snapshots or any(self._bucket.pieces(BEGINNING)):
+            else:
                 detail = f"all {len(stored_snapshots)} are damaged" if stored_snapshots else "it has only a journal"
                 raise OffsiteError(Reason.DAMAGED, f"{self._bucket.url}: {detail}")
-        finally:
-            shutil.rmtree(self._scratch, ignore_errors=True)
 
-    def _download_newer_snapshot(
-        self, stored_snapshots: Sequence[StoredSnapshot], file: Path
-    ) -> CountAtRevision | None:
-        """Download the newest valid snapshot, and return its content, or None if the volume has one that is as new."""
-        own = self._snapshots.newest()
+    def read_totals(self, stored_snapshots: Sequence[StoredSnapshot]) -> dict[str, int | None]:
+        """Return the bucket's newest totals. Without a valid snapshot, they are the journal's. Raises FAILURES."""
+        with self._scratch_file() as file:
+            if self._last_read is None or self._last_read[0] not in stored_snapshots[:1]:
+                self._last_read = self._download_first_valid(stored_snapshots, file, import_export.totals_in)
+            stored, totals = self._last_read or (StoredObject("", BEGINNING, 0), {})
+        pieces = self._pieces_after(stored.cluster, stored.version)
+        return totals_after(totals, self._read_changes(pieces, stored.version.revision) if pieces else ())
+
+    @contextmanager
+    def _scratch_file(self) -> Iterator[Path]:
+        """Yield the path for a snapshot, in a folder that only this thread uses, and that is deleted afterwards."""
+        with self._scratch_lock:
+            self._scratch.mkdir(exist_ok=True)
+            try:
+                yield self._scratch / "snapshot.db"
+            finally:
+                shutil.rmtree(self._scratch, ignore_errors=True)
+
+    def _download_first_valid(
+        self,
+        stored_snapshots: Iterable[StoredSnapshot],
+        file: Path,
+        read: Callable[[Path, Path, Identity | None], _Content],
+    ) -> tuple[StoredSnapshot, _Content] | None:
+        """Download the first valid snapshot. Return it with what `read` finds in it, or None if none is valid."""
         for stored in stored_snapshots:
-            if own is not None and not _is_newer(stored, own):
-                return None
             if stored.name in self._damaged:
                 continue
             _log.info("downloading %s/%s", self._bucket.url, stored.name)
             try:
                 member_snapshot.write_verified(self._bucket.read(stored.name), file)
-                content = import_export.verify(file, self._scratch, self._identity)
+                return stored, read(file, self._scratch, self._identity)
             except BadDataError as error:
                 _log.warning("can't use %s/%s: %s", self._bucket.url, stored.name, error)
                 self._damaged.add(stored.name)
-            else:
-                return replace(content, epoch=stored.version.epoch, cluster=stored.cluster, as_of=stored.time)
         return None
 
     def _add_journal(self, cluster: int, after: DataVersion) -> None:
-        """Add all changes after a version of this cluster's data to the volume's journal, even those after a gap.
+        """Add all changes after a version of this cluster's data to the volume's journal."""
+        if pieces := self._pieces_after(cluster, after):
+            file, changes = self._scratch / "journal", self._read_changes(pieces, after.revision)
+            files.write(file, _encode_as_incomplete(changes, pieces[-1].version.epoch))
+            with self._write_lock:
+                add_file(self._snapshots.folder, cluster, after.revision, file)
+
+    def _pieces_after(self, cluster: int, after: DataVersion) -> list[StoredObject]:
+        """Return the pieces with all changes after a version of this cluster's data, even those after a gap.
 
         A line has whole totals, not differences. So the lines after a gap are right, and so are those of later epochs.
         """
         clusters = {after.epoch: cluster}  # two deployments may have begun an epoch with the same number
-        pieces = [
+        return [
             piece
             for piece in self._bucket.pieces(after)
             if clusters.setdefault(piece.version.epoch, piece.cluster) == piece.cluster
         ]
-        if pieces:
-            self.last_epoch, file = pieces[-1].version.epoch, self._scratch / "journal"
-            files.write(file, _encode_as_incomplete(self._read_changes(pieces, after.revision), self.last_epoch))
-            with self._write_lock:
-                add_file(self._snapshots.folder, cluster, after.revision, file)
 
-    def _read_changes(self, pieces: Sequence[StoredPiece], revision: int) -> Iterator[tuple[int, Changes]]:
+    def _read_changes(self, pieces: Sequence[StoredObject], revision: int) -> Iterator[tuple[int, Changes]]:
         """Yield the changes after a revision. Pieces overlap if an upload was repeated."""
         for index, piece in enumerate(pieces):
             if index % _PIECES_PER_REPORT == 0:

@@ -1,5 +1,6 @@
 """Backup's work on the bucket. While etcd answers, it uploads. While etcd does not, it looks for newer data there."""
 
+import math
 import threading
 import time
 from collections.abc import Callable
@@ -7,11 +8,11 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from backup.backlog import Backlog
-from backup.count_at_revision import CountAtRevision
 from backup.follower import Follower
 from backup.metrics import Metrics
-from backup.offsite.bucket import BEGINNING, Bucket, OffsiteError, Reason, StoredSnapshot
+from backup.offsite.bucket import BEGINNING, Bucket, OffsiteError, Reason, StoredObject, StoredSnapshot
 from backup.offsite.download import Downloader
+from backup.offsite.history import History
 from backup.problems import FAILURES, Problems
 from backup.settings import Settings
 from backup.snapshots import Snapshot, Snapshots
@@ -29,8 +30,8 @@ CHECK_INTERVAL = 60.0
 # objects by age always leaves one.
 SNAPSHOT_LIFETIME = timedelta(hours=1)
 
-# Seconds after the start for which a new epoch waits for a bucket that can't be read, although there are other data.
-# These may be old copies, and a NetworkPolicy does not let a new pod out at once.
+# Seconds after the start for which the controller waits for a bucket that can't be read, although there are other data.
+# These may be out of date, and a NetworkPolicy does not let a new pod out at once.
 MAX_STARTUP_WAIT = 20.0
 
 # The kinds of work, for `Problems`.
@@ -56,6 +57,8 @@ class Offsite:
         self._bucket = Bucket(settings)
         self._downloader = Downloader(settings, self._bucket, snapshots, write_lock)
         self._owner, self._former_owner = settings.offsite_owner, settings.offsite_former_owner
+        self._is_read_only = settings.offsite_read_only
+        self._history = History(snapshots)
         self._snapshots = snapshots
         self._recent_snapshot = recent_snapshot
         self._follower = follower
@@ -64,10 +67,11 @@ class Offsite:
         self._started_at = time.monotonic()
         self._next_check = self._next_upload = 0.0
         self._newest: StoredSnapshot | None = None  # in the bucket, when it was last listed
+        self._newest_object: StoredObject | None = None  # the same, unless the journal has a later epoch
+        self._is_readable = False  # whether the last attempt to read the bucket has succeeded
         self._allowed_cluster = 0  # the cluster that may write to the bucket
         self._complete_at: datetime | None = None  # when the bucket last had everything
         self._may_have_count = self._may_have_newer_data = True
-        self._is_downloading = False
 
     def start(self, stopping: threading.Event) -> None:
         """Start the threads, once the volume has been read."""
@@ -75,27 +79,48 @@ class Offsite:
         for kind, work in ((_SNAPSHOTS, self._exchange_snapshots), (_JOURNAL, self._upload_journal)):
             threading.Thread(target=self._run_repeatedly, args=(kind, work, stopping), name=kind, daemon=True).start()
 
+    def note_record(self, cluster: int, epoch: int) -> None:
+        """Note the cluster in the record of a controller that is about to get the status. Epoch 0 stands for none."""
+        self._history.note_record(cluster, epoch, self._newest_object)
+
     @property
     def is_filling_volume(self) -> bool:
         """Whether the volume may be about to get newer data, so that no epoch should begin from it yet."""
-        is_early = time.monotonic() - self._started_at < MAX_STARTUP_WAIT
-        return self._is_downloading or (self._may_have_newer_data and is_early)
+        return self._may_have_newer_data and self._is_readable and not self._other_history()
 
     def status(self) -> dict[str, Any]:
-        """Return the state of the bucket, from memory. The controller needs `last_epoch` and `may_have_count`."""
+        """Return the state of the bucket, from memory. `BucketFacts` in the controller explains the last five."""
+        is_early = time.monotonic() - self._started_at < MAX_STARTUP_WAIT
         return {
             "url": self._bucket.url,
             "age": self._age(),
             "problem": self._problem(),
-            "last_epoch": max(self._newest.version.epoch if self._newest else 0, self._downloader.last_epoch),
+            "read_only": self._is_read_only,
+            "last_epoch": self._newest_object.version.epoch if self._newest_object else 0,
             "may_have_count": self._may_have_count,
+            "has_other_history": self._other_history() is not None,
+            "is_readable": self._is_readable,
+            "is_awaited": (is_early and not self._is_readable) or self.is_filling_volume,
         }
 
+    def read_totals(self) -> dict[str, int | None]:
+        """Return the totals that the bucket has now, by the names of their counters. Raises FAILURES."""
+        stored_snapshots = self._bucket.snapshots(since=BEGINNING)
+        self._check_owner(next(iter(stored_snapshots), None))
+        return self._downloader.read_totals(stored_snapshots)
+
     def set_gauges(self, metrics: Metrics) -> None:
-        metrics.add_offsite(
-            age=lambda: time.monotonic() - self._started_at if (age := self._age()) is None else age,
-            reason=lambda: (self._problem() or "none").partition(":")[0],
-        )
+        def age() -> float:
+            if self._is_read_only:
+                return math.nan
+            return time.monotonic() - self._started_at if (seconds := self._age()) is None else seconds
+
+        metrics.add_offsite(age, reason=lambda: (self._problem() or "none").partition(":")[0])
+
+    def _other_history(self) -> StoredObject | None:
+        """Return the bucket's newest object if it is another history's. A rehearsal expects that, so it gets None."""
+        newest = self._newest_object
+        return newest if newest and not self._is_read_only and self._history.is_other(newest) else None
 
     def _age(self) -> float | None:
         return (datetime.now(UTC) - self._complete_at).total_seconds() if self._complete_at else None
@@ -128,51 +153,88 @@ class Offsite:
         except EtcdError:
             return self._fill_volume()
         self._may_have_count, self._may_have_newer_data = True, False
-        if current.cluster != self._allowed_cluster or time.monotonic() >= self._next_check:
-            self._check_bucket(current)
+        self._history.note_running(current.cluster, current.epoch)
+        is_new_writer = not self._is_read_only and current.cluster != self._allowed_cluster
+        if is_new_writer or time.monotonic() >= self._next_check:
+            self._check_bucket()
+            self._next_check = time.monotonic() + CHECK_INTERVAL
+        if self._is_read_only:
+            return True
+        # The volume must know each cluster that writes, or its objects would pass for another history's later.
+        self._snapshots.add_cluster(current.cluster, current.epoch)
+        self._allowed_cluster = current.cluster
         return self._upload_snapshot_if_due(current.cluster)
 
     def _fill_volume(self) -> bool:
-        if not self._may_have_newer_data and self._snapshots.newest() is not None:
-            return False
         try:
-            stored_snapshots = self._list_snapshots(since=BEGINNING)
-            self._is_downloading = bool(stored_snapshots)
-            self._downloader.fill_volume(stored_snapshots)
-            self._may_have_count, self._may_have_newer_data = bool(stored_snapshots), False
-        except FAILURES:
+            self._check_bucket()
+        except OffsiteError:
             self._may_have_count = True
             raise
-        finally:
-            self._is_downloading = False
+        newest, is_empty = self._newest_object, self._snapshots.newest() is None
+        self._may_have_count = newest is not None
+        # A rehearsal reads the bucket only once, because it has a history of its own from then on.
+        if newest is not None and (is_empty or (self._may_have_newer_data and not self._is_read_only)):
+            self._may_have_newer_data = True
+            # The controller may have named its cluster since the check.
+            if not self._history.is_known or self._other_history():
+                return True
+            self._download(newest)
+        self._may_have_newer_data = False
         return True
 
-    def _check_bucket(self, current: CountAtRevision) -> None:
-        """Allow the running cluster to write to the bucket, or raise OffsiteError."""
-        self._list_snapshots(since=self._newest.version if self._newest else BEGINNING)
-        if self._newest and self._newest.cluster != current.cluster and self._newest.version.epoch >= current.epoch:
+    def _download(self, newest: StoredObject) -> None:
+        try:
+            if self._is_read_only:
+                self._history.branch_off(newest)
+            else:
+                self._history.adopt(newest)
+            self._downloader.fill_volume(self._bucket.snapshots(since=BEGINNING))
+        except FAILURES:
+            self._is_readable = False
+            raise
+
+    def _check_bucket(self) -> None:
+        """Note the bucket's newest data. Raises OffsiteError, also if these are not this deployment's."""
+        try:
+            # People or a rule may have deleted the snapshot that was the newest.
+            stored_snapshots = self._newest and self._bucket.snapshots(since=self._newest.version)
+            self._newest = next(iter(stored_snapshots or self._bucket.snapshots(since=BEGINNING)), None)
+            self._newest_object = self._bucket.newest_object(self._newest)
+            self._check_owner(self._newest)
+        except OffsiteError:
+            self._is_readable = False
+            raise
+        self._is_readable = True
+        if other := self._other_history():
             self._allowed_cluster = 0
             raise OffsiteError(
                 Reason.OTHER_DEPLOYMENT,
-                f"{self._bucket.url} has its epoch {self._newest.version.epoch} from {self._newest.time:%F %R} UTC, "
-                f"while this deployment is in epoch {current.epoch}, and uploads nothing. Destroy one of the two. If "
-                "you keep this one, run `ha-counter restore latest` in it",
+                f"{self._bucket.url} has another history of the count, in epoch {other.version.epoch}, so this "
+                "deployment uploads nothing. Make sure that the other one has stopped, and run `ha-counter restore "
+                "latest` in this one. Each counter then continues from the larger of its two totals",
             )
-        self._allowed_cluster, self._next_check = current.cluster, time.monotonic() + CHECK_INTERVAL
 
-    def _list_snapshots(self, since: DataVersion) -> list[StoredSnapshot]:
-        """Return the bucket's snapshots, and note the newest. Raises OffsiteError if that one is another stack's."""
-        stored_snapshots = self._bucket.snapshots(since)
-        self._newest = next(iter(stored_snapshots), None)
-        if self._newest and self._newest.owner not in (self._owner, self._former_owner):
+    def _check_owner(self, newest: StoredSnapshot | None) -> None:
+        """Raise OffsiteError if this stack may not use a bucket with this newest snapshot."""
+        url = self._bucket.url
+        if self._is_read_only:
+            # A rehearsal under the owner's name would take the bucket over as soon as the setting is removed.
+            if newest is None or newest.owner == self._owner:
+                raise OffsiteError(
+                    Reason.READ_ONLY,
+                    f"{url} gets no uploads, and has {'the count of this stack' if newest else 'no count'}. A "
+                    "rehearsal needs a stack of its own, and production's offsiteUrl. In production, run "
+                    "`pulumi config rm offsiteReadOnly`",
+                )
+        elif newest and newest.owner not in (self._owner, self._former_owner):
             self._allowed_cluster = 0
             raise OffsiteError(
                 Reason.OTHER_STACK,
-                f"{self._bucket.url} has the count of {self._newest.owner}, not of {self._owner}. Give this stack "
-                "another offsiteUrl. Only to take that count over, stop the other stack, and run "
-                f"`pulumi config set offsiteFormerOwner {self._newest.owner}`",
+                f"{url} has the count of {newest.owner}, not of {self._owner}. Give this stack another offsiteUrl, or "
+                "set offsiteReadOnly for a rehearsal. Only to take that count over, stop the other stack, and run "
+                f"`pulumi config set offsiteFormerOwner {newest.owner}`",
             )
-        return stored_snapshots
 
     def _upload_snapshot_if_due(self, cluster: int) -> bool:
         newest = self._newest
@@ -189,7 +251,8 @@ class Offsite:
         try:
             if (snapshot := self._recent_snapshot(self._backlog)) is None or snapshot.cluster != cluster:
                 return False
-            self._newest = self._bucket.add_snapshot(snapshot, self._snapshots.path(snapshot.name))
+            file = self._snapshots.path(snapshot.name)
+            self._newest = self._newest_object = self._bucket.add_snapshot(snapshot, file)
         except FAILURES:
             self._next_upload = time.monotonic() + CHECK_INTERVAL
             raise

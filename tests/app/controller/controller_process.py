@@ -21,7 +21,7 @@ def following(rules):
         return getcurrent().note_decision(rules.decide(record, facts, token), facts)
 
     with (
-        patch.multiple(rules.controller, decide=decide, Maintenance=rules.maintenance),
+        patch.multiple(rules.controller, decide=decide, Maintenance=rules.maintenance, Observer=rules.observer),
         patch.object(rules.controller._log, "disabled", True),
     ):
         yield

@@ -10,7 +10,7 @@ from unittest.mock import patch
 
 import controller.controller
 import controller.decide
-from controller import bootstrap, maintenance, reconcile, rollout
+from controller import bootstrap, maintenance, observation, reconcile, rollout
 from controller.decide import decide
 from tests.app.controller import scripts
 from tests.app.controller.explore import explore
@@ -72,8 +72,8 @@ SOURCE_EDITS = {
     ),
     "an epoch's number is higher than that of all data": (
         bootstrap,
-        "max([record.epoch, *known_epochs]) + 1",
-        "record.epoch + 1",
+        ", *known_epochs]) + 1",
+        "]) + 1",
     ),
     "a manual request lasts until its epoch answers": (
         bootstrap,
@@ -87,10 +87,33 @@ SOURCE_EDITS = {
     ),
     "the bucket delays no epoch that has data": (
         bootstrap,
-        "    if source.name:\n        may_begin",
-        "    if source.name and not (backup and backup.bucket.may_have_count):\n        may_begin",
+        "if source.name or situation.is_merge:",
+        "if (source.name and not (backup and backup.bucket.may_have_count)) or situation.is_merge:",
     ),
-    "an epoch's number is higher than the bucket's": (bootstrap, "facts.backup.bucket.last_epoch, ", ""),
+    "an epoch's number is higher than the bucket's": (bootstrap, "facts.bucket.last_epoch, ", ""),
+    "members wait if the count has gone on without them": (
+        bootstrap,
+        "if situation.is_held_by_other_history:",
+        "if False:",
+    ),
+    "another history may have the same epoch": (
+        bootstrap,
+        "last_epoch >= self.record.epoch",
+        "last_epoch > self.record.epoch",
+    ),
+    "no epoch begins by itself beside another history": (bootstrap, " or self.is_quorum_lost)", ")"),
+    "members wait for a request that can't be carried out": (
+        bootstrap,
+        "(self.request is None or self.lacks_source)",
+        "self.request is None",
+    ),
+    "members wait until backup has read its bucket": (bootstrap, "if facts.bucket.is_awaited:", "if False:"),
+    "members go on waiting if backup does not answer": (
+        observation,
+        "            last_bucket=self._last_bucket,\n",
+        "",
+    ),
+    "a restore merges the other history": (bootstrap, "        merge=situation.is_merge,\n", ""),
     "data on a restored volume are put aside": (controller.decide, "restored.items() if member_facts.data}", "{}}"),
     "a member that runs on a restored volume is restarted": (
         controller.decide,
@@ -208,6 +231,13 @@ KNOWN_SCHEDULES = {
     "an epoch does not begin empty while the bucket may have a count": "1 28",
     "the bucket delays no epoch that has data": "1 12",
     "an epoch's number is higher than the bucket's": "1 49",
+    "members wait if the count has gone on without them": "1 2",
+    "another history may have the same epoch": "1 5",
+    "no epoch begins by itself beside another history": "1 4573",
+    "members wait for a request that can't be carried out": "1 96",
+    "members wait until backup has read its bucket": "1 2",
+    "members go on waiting if backup does not answer": "1 96",
+    "a restore merges the other history": "1 2",
     "data on a restored volume are put aside": "1 12",
     "a member that runs on a restored volume is restarted": "1 52",
     "an epoch from restored volumes waits for all members": "1 12",
@@ -260,6 +290,8 @@ def rules_without(rule):
         exec(compile(source.replace(original, replacement), module.__file__, "exec"), mutant.__dict__)
     if module is maintenance:
         return Rules(maintenance=mutant.Maintenance)
+    if module is observation:
+        return Rules(observer=mutant.Observer)
     if module is controller.decide:
         return Rules(decide=mutant.decide)
     if module is controller.controller:

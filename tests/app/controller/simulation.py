@@ -18,6 +18,7 @@ from controller.decision import DeleteClaim, DeletePod, Promote, Remove, Scale
 from controller.facts import BackupFacts, BucketFacts, Claim, KubernetesFacts, ListedMember, QuorumFacts, Rollout
 from controller.maintenance import Maintenance
 from controller.members import MemberAnswers
+from controller.observation import Observer
 from controller.record import ManualRequest, Record, Wish
 from controller.rollout import GRACE_SECONDS
 from etcd.status import Status
@@ -56,6 +57,7 @@ class Rules(NamedTuple):
     controller: object = controller
     decide: object = decide
     maintenance: object = Maintenance
+    observer: object = Observer
     compares_when_writing: bool = True
     compares_lists: bool = True
     builds_beside: bool = True
@@ -162,6 +164,8 @@ class Member:
                 self.replace_data_dir(None)
             case Start() if self.data_dir and self.data_dir.is_copy:
                 raise ViolationError("a member is ordered to start on a restored volume")
+            case Start() if self.world.bucket.has_other_history:
+                raise ViolationError("a member is ordered to start, although the count has gone on without it")
             case Start():
                 self.start_etcd()
             case Join() | Begin() if self.fails_to_start():
@@ -206,7 +210,8 @@ class Member:
     def finish_epoch(self):
         order, source = self.preparing
         self.preparing = None
-        self.world.create_cluster(order, [self], source)
+        if not order.merge or (self.world.is_backup_answering and self.world.bucket.is_readable):
+            self.world.create_cluster(order, [self], source)
 
 
 @dataclass
@@ -217,10 +222,16 @@ class Bucket:
     last_epoch: int = 0
     is_readable: bool = True
     is_read: bool = False  # whether the present backup has read it
+    has_other_history: bool = False  # until an epoch has merged it, or has gone back on purpose
 
     def facts(self):
-        may_have_count = bool(self.last_epoch) or not self.is_readable
-        return BucketFacts(self.last_epoch if self.is_read else 0, may_have_count)
+        return BucketFacts(
+            self.last_epoch if self.is_read else 0,
+            may_have_count=bool(self.last_epoch) or not self.is_readable,
+            has_other_history=self.has_other_history and self.is_read,
+            is_readable=self.is_readable and self.is_read,
+            is_awaited=self.has_other_history and not self.is_read,
+        )
 
 
 class World:
@@ -257,6 +268,9 @@ class World:
 
     def create_cluster(self, order, members, source=None):
         """Begin a new cluster with these members."""
+        if self.bucket.has_other_history:
+            self.check_two_histories(order)
+            self.bucket = Bucket()
         if order.epoch not in self.requested_epochs:
             self.check_loss(order.epoch, source)
             self.check_after_disaster(order.epoch, source)
@@ -532,6 +546,15 @@ class World:
         if self.newest_copy and epoch == source.epoch + 1:
             raise ViolationError("the count epoch may stay the same, although volumes were restored")
 
+    def check_two_histories(self, order):
+        """Check an epoch that begins while the bucket has another history."""
+        if order.merge == order.back:
+            raise ViolationError("an epoch must either merge the other history, or go back on purpose")
+        if order.epoch not in self.requested_epochs:
+            raise ViolationError("an epoch replaces the other history without a manual request")
+        if order.epoch <= self.bucket.last_epoch:
+            raise ViolationError("an epoch is no later than the other history's")
+
     # Events
 
     def quorums(self, network_side=0):
@@ -618,10 +641,10 @@ class World:
         else:
             EVENTS[event](self, self.rng.choice(self.members))
 
-    def request_epoch(self, wish):
+    def request_epoch(self, wish, *, back=False):
         """Write a manual request for a new epoch, or withdraw it."""
         names = {"snapshot": SNAPSHOT} if wish is Wish.SNAPSHOT else {}
-        request = ManualRequest(str(next(self.numbers)), wish, **names) if wish else None
+        request = ManualRequest(str(next(self.numbers)), wish, back=back, **names) if wish else None
         self.write(replace(self.record, request=request))
 
     def is_settled(self):
@@ -793,6 +816,10 @@ def _restore(world, _):
     world.request_epoch(world.rng.choice([Wish.CONTINUE, Wish.SNAPSHOT, Wish.EMPTY, None]))
 
 
+def _go_back(world, _):
+    world.request_epoch(world.rng.choice([Wish.SNAPSHOT, Wish.EMPTY]), back=True)
+
+
 EVENTS = {
     "advance": lambda world, _: world.advance(),
     "count": _count,
@@ -818,6 +845,7 @@ EVENTS = {
     "read the bucket": _read_bucket,
     "empty the record": _empty_record,
     "restore": _restore,
+    "go back": _go_back,
 }
 RATES = {"controller pass": 30, "advance": 4, "count": 4, "back up": 2, "restart": 1}
 FAULTS = {
@@ -859,6 +887,9 @@ def run_schedule(seed, rules, event_counts=None):
             _recover(world, Counter())
         if rng.random() < 0.2:
             rng.choice([_restore_volumes, _restore_volumes, _lose_everything])(world, rng)
+            _recover(world, Counter())
+        elif rng.random() < 0.2:
+            _meet_other_history(world, rng)
             _recover(world, Counter())
 
 
@@ -930,6 +961,28 @@ def _lose_everything(world, rng):
         member.lose_volume()
     faults = ("toggle bucket", "read the bucket", "toggle backup", "new controller", "kill a seed")
     _run_some(world, rng, RATES | dict.fromkeys(faults, 0.5), 100)
+
+
+def _meet_other_history(world, rng):
+    """Stop a healthy cluster, have the count go on elsewhere, and start the cluster's pods again.
+
+    The controller keeps answering, because members start on their own without it.
+    """
+    world.event_counts["meet another history"] += 1
+    _update_record(world)
+    world.bucket = Bucket(last_epoch=world.record.epoch + rng.choice([0, 1, 2]), has_other_history=True)
+    world.controllers = [world.new_controller()]
+    for member in world.members:
+        member.restart_container()
+    rates = RATES | {"restart": 0}
+    _run_some(world, rng, rates, 20)
+    world.bucket.is_read = True
+    _update_record(world)
+    faults = ("toggle bucket", "toggle backup", "lose volumes", "kill a seed", "restore", "go back")
+    _run_some(world, rng, rates | {fault: rng.choice([0, 0.5]) for fault in faults}, 200)
+    world.bucket.is_readable = True
+    if world.bucket.has_other_history:
+        world.request_epoch(Wish.CONTINUE)
 
 
 def _recover(world, event_counts):

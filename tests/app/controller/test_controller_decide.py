@@ -340,6 +340,41 @@ def test_next_epoch_is_later_than_the_buckets():
     assert decision.orders == {0: Begin(7, "token", "new", 4, 3 * REVISION_BUMP)}
 
 
+# The bucket has another history. The model has the rest.
+
+OTHER_HISTORY = BucketFacts(5, may_have_count=True, has_other_history=True, is_readable=True)
+
+
+@pytest.mark.parametrize(
+    ("bucket", "starts"),
+    [
+        (OTHER_HISTORY, False),
+        (replace(OTHER_HISTORY, last_epoch=3), True),
+        (BucketFacts(may_have_count=True, problem="it is away"), True),
+    ],
+    ids=["later epoch", "earlier epoch", "no answer"],
+)
+def test_only_a_later_history_holds_members(bucket, starts):
+    members = {member: waiting(member, DataVersion(4)) for member in range(3)}
+    decision = decide_on(members, backup=replace(BACKUP, bucket=bucket))
+    assert decision.orders == (dict.fromkeys(range(3), Start()) if starts else {})
+    assert ("run `ha-counter restore latest`" in decision.message) == decision.is_urgent == (not starts)
+
+
+def test_merge_stops_no_member_without_the_bucket():
+    backup = replace(BACKUP, bucket=replace(OTHER_HISTORY, is_readable=False, problem="it is away."))
+    decision = decide_on(RUNNING, record_with(Wish.CONTINUE), quorum=QUORUM, backup=backup)
+    assert not decision.has_effects
+    assert decision.message == "the restore waits, because the bucket's history can't be read: it is away"
+
+
+def test_merge_ignores_downloaded_copy_of_other_history():
+    members = {member: waiting(member, None, DataVersion(4, 96)) for member in range(3)}
+    backup = BackupFacts({"other": DataVersion(5, 9)}, "other", DataVersion(5, 9), is_empty=False, bucket=OTHER_HISTORY)
+    [order] = decide_on(members, record_with(Wish.CONTINUE), backup=backup).orders.values()
+    assert (order.epoch, order.source, order.merge) == (6, ASIDE_DATA, True)
+
+
 # Volumes are restored from copies.
 
 RESTORED = replace(KUBERNETES, claims={member: Claim(f"copy-{member}") for member in range(3)})

@@ -40,13 +40,14 @@ _BRIDGE = "br0"
 _HOST = "10.99.0.1"
 _CONTROLLER_PORT = 8080
 _BACKUP_PORT = 8081
-_BACKUP_URL = f"http://backup:{_BACKUP_PORT}"
+BACKUP_URL = f"http://backup:{_BACKUP_PORT}"
+BACKUP_METRICS_URL = "http://backup:8082/metrics"
 _RESTART_DELAY = 0.5
 _FAILED_STARTS_LIMIT = 4
 _CRASH_BACKOFF = 10.0
 _POLL_INTERVAL = 0.05
 _APP = Path(__file__).parents[3] / "app"
-_FORMATS = Path(__file__).parent / "formats"
+FORMATS = Path(__file__).parent / "formats"
 
 
 # The folder with etcd's programs, here as in containers.
@@ -278,9 +279,10 @@ class FakeKubernetes:
 class Deployment:
     """Members, a controller and backup, which run as long as this process."""
 
-    def __init__(self, folder, data_format=""):
+    def __init__(self, folder, data_format="", **backup_variables):
         """`data_format`: the number of an archive in `formats`, with volumes and the record of an earlier release."""
-        self.folder, self._format_archive = folder, _FORMATS / f"{data_format}.tar.xz"
+        self.backup_variables = backup_variables
+        self.folder, self._format_archive = folder, FORMATS / f"{data_format}.tar.xz"
         self.kubernetes = FakeKubernetes(folder, 0 if data_format else 3)
         if data_format:
             with tarfile.open(self._format_archive) as archive:
@@ -294,9 +296,9 @@ class Deployment:
         self.start_backup()
         self.start_controller()
 
-    def start_backup(self, **variables):
+    def start_backup(self):
         environment = {
-            **variables,
+            **self.backup_variables,
             "ETCD_ENDPOINTS": ",".join(f"http://etcd{member}:2379" for member in range(3)),
             "MY_POD_NAME": "backup",
             "MY_POD_IP": _HOST,
@@ -312,9 +314,24 @@ class Deployment:
         self._backup.kill()
         self._backup.wait()
 
+    def restart_backup(self, **changed_variables):
+        self.stop_backup()
+        self.backup_variables = self.backup_variables | changed_variables
+        self.start_backup()
+
+    def backup_status(self):
+        """Return what backup tells the replicas, or None if it does not answer."""
+        with suppress(WebError):
+            return json.loads(call(BACKUP_METRICS_URL.replace("metrics", "status"), 5.0))
+        return None
+
+    def bucket(self):
+        """Return what backup says about its bucket, or {} if it does not answer."""
+        return (self.backup_status() or {}).get("offsite", {})
+
     def take_snapshot(self):
         """Have backup take a snapshot, as a leader does before Kubernetes stops it."""
-        call(f"{_BACKUP_URL}/snapshots", 60.0, None, b"")
+        call(f"{BACKUP_URL}/snapshots", 60.0, None, b"")
 
     def unpack_snapshots(self):
         """Restore backup's volume as the earlier release left it."""
@@ -326,7 +343,7 @@ class Deployment:
     def start_controller(self):
         """Start a new controller, which knows only the record."""
         self._stopping = threading.Event()
-        name, observe_backup = f"controller-{secrets.token_hex(4)}", partial(backup_client.observe, _BACKUP_URL, None)
+        name, observe_backup = f"controller-{secrets.token_hex(4)}", partial(backup_client.observe, BACKUP_URL, None)
         controller = Controller(name, self.kubernetes, Members(), observe_backup, self._waiting_members, Metrics())
         self._status = controller.status
         self._controller = threading.Thread(target=controller.run, args=(self._stopping,), daemon=True)
@@ -339,19 +356,11 @@ class Deployment:
     def has_saved(self, moment):
         """Return whether backup has all increments up to a moment, which is given as by `time.time`."""
         with suppress(WebError):
-            overview = json.loads(call(f"{_BACKUP_URL}/snapshots", 5.0))
+            overview = json.loads(call(f"{BACKUP_URL}/snapshots", 5.0))
             complete_at = overview["log"]["complete_at"]
             return (
                 bool(overview["newest"] and complete_at) and datetime.fromisoformat(complete_at).timestamp() >= moment
             )
-        return False
-
-    def has_uploaded(self, moment):
-        """Return whether the bucket has all increments up to a moment, which is given as by `time.time`."""
-        with suppress(WebError):
-            asked_at = time.time()
-            age = json.loads(call(f"{_BACKUP_URL}/snapshots", 5.0))["offsite"]["age"]
-            return age is not None and asked_at - age >= moment
         return False
 
     def controller_message(self):
@@ -365,7 +374,7 @@ def _start(pod: Pod, log: Path, extra_environment: dict[str, str]) -> subprocess
         "MY_POD_UID": pod.uid,
         "DATA_DIR": str(pod.volume / "data"),
         "CONTROLLER_URL": f"http://controller:{_CONTROLLER_PORT}",
-        "BACKUP_URL": _BACKUP_URL,
+        "BACKUP_URL": BACKUP_URL,
         "ETCD_COMPACT_HASH_CHECK_TIME": "2s",  # instead of a minute
         **extra_environment,
     }

@@ -8,7 +8,6 @@ import json
 import logging
 import os
 import random
-import shutil
 import sys
 import tempfile
 import time
@@ -24,9 +23,9 @@ from controller.facts import PREVIOUS_ETCD
 from controller.record import Record, Wish
 from etcd.errors import EtcdUnavailableError
 from etcd.member import MemberClient
-from local.garage import running_garage
 from member.data_dir import database_in
-from tests.members.cluster import TIMEOUT, wait_until
+from tests.members.cluster import wait_until
+from tests.members.healing.bucket_scenarios import BUCKET_SCENARIOS
 from tests.members.healing.deployment import PROGRAMS, Deployment, isolate
 from tests.members.healing.steps import (
     ENDPOINTS,
@@ -39,6 +38,8 @@ from tests.members.healing.steps import (
     has_leader,
     is_leader,
     is_running,
+    lose_all_data,
+    lose_volumes,
     make_manual_request,
     member_id_of,
     wait_until_healthy,
@@ -50,11 +51,6 @@ from tools import etcd_programs
 
 # The Go module of the previous minor version of etcd.
 PREVIOUS_ETCD_MODULE = Path(__file__).parents[1] / "previous_etcd"
-
-
-def lose_volumes(deployment, *members):
-    for member in members:
-        deployment.kubernetes.lose_volume(member)
 
 
 def lost_volumes(deployment, rng):
@@ -115,55 +111,12 @@ def volumes_and_record_lost(deployment, rng):
 def lost_deployment(deployment, rng):
     """Everything is lost, and there is no bucket. The count begins at 1 again, but in a later count epoch."""
     last = count(10)
-    _lose_all_data(deployment)
+    lose_all_data(deployment)
     deployment.start_backup()
     deployment.start_controller()
     first = count(1)
     assert (first.value, epoch_of(deployment)) == (1, 1)
     assert first.count_epoch > last.count_epoch
-
-
-def incomplete_bucket(deployment, rng):
-    """All volumes are lost twice. The bucket lacks a piece of the journal, and then its newest snapshot."""
-    with running_garage(deployment.folder / "garage") as garage:
-        objects = garage.client()
-
-        def count_and_upload(replica, name):
-            answer, counted_at = increment(replica, name=name), time.time()
-            wait_until(lambda: deployment.has_uploaded(counted_at), "the bucket has what was counted")
-            return answer
-
-        deployment.stop_backup()
-        deployment.start_backup(**garage.backup_variables())
-        with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:
-            count_and_upload(running.replica, "invoices")
-            earlier_pieces = objects.list("journal").collect()
-            count_and_upload(running.replica, "orders")
-            lost_pieces = [piece for piece in objects.list("journal").collect() if piece not in earlier_pieces]
-            last = count_and_upload(running.replica, "invoices")
-            _lose_all_data(deployment)
-            objects.delete([piece["path"] for piece in lost_pieces])
-            deployment.start_backup(**garage.backup_variables())
-            deployment.start_controller()
-            wait_until(lambda: running.replica.count_epoch > last.count_epoch, "another count epoch begins")
-            last = count_and_upload(running.replica, "orders")
-            assert last.value == 2, "the replica has not merged what the lost piece had"
-        _lose_all_data(deployment)
-        for snapshot in objects.list("snapshots", offset="snapshots/E000002").collect():
-            objects.put(snapshot["path"], b"damaged")
-        deployment.start_backup(**garage.backup_variables())
-        deployment.start_controller()
-        assert count(1).count_epoch > last.count_epoch
-        assert (total_of(ENDPOINTS, "invoices"), total_of(ENDPOINTS, "orders"), epoch_of(deployment)) == (2, 2, 3)
-
-
-def _lose_all_data(deployment):
-    """Stop the controller and backup, and lose the record and all volumes."""
-    deployment.stop_controller()
-    deployment.stop_backup()
-    shutil.rmtree(deployment.folder / "snapshots")
-    deployment.kubernetes.write_record(Record(), str(deployment.kubernetes.version), "")
-    lose_volumes(deployment, *range(3))
 
 
 def restored_volumes(deployment, rng):
@@ -248,7 +201,7 @@ def lost_node(deployment, rng):
         deployment.kubernetes.lose_node(first)
         time.sleep(5)
         started_at = time.monotonic()
-        make_manual_request(deployment, Wish.REPLACE, first)
+        make_manual_request(deployment, Wish.REPLACE, member=first)
         print(f"node of etcd-{first}: replaced {wait_until_healthy(deployment):.1f} s after that was asked for")
         assert clients.count_failures(started_at) == 0
         wait_until_saved(deployment, clients)
@@ -256,7 +209,7 @@ def lost_node(deployment, rng):
         deployment.kubernetes.lose_node(second)
         lose_volumes(deployment, third)
         time.sleep(5)
-        make_manual_request(deployment, Wish.REPLACE, second)
+        make_manual_request(deployment, Wish.REPLACE, member=second)
         wait_until_restored(deployment, clients, "one volume, and a node that a manual request calls lost")
         wait_until_healthy(deployment)
 
@@ -519,7 +472,6 @@ SCENARIOS = {
         volumes_lost_without_backup,
         volumes_and_record_lost,
         lost_deployment,
-        incomplete_bucket,
         restored_volumes,
         restored_volumes_and_backup,
         restored_volumes_without_controller,
@@ -533,6 +485,7 @@ SCENARIOS = {
         changed_etcd_version,
         undone_update,
         undone_update_without_member,
+        *BUCKET_SCENARIOS,
     )
 }
 

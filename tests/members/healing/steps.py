@@ -1,5 +1,6 @@
 """Steps that the scenarios share: they count in the background, wait for states, and make manual requests."""
 
+import shutil
 import socket
 import time
 from collections.abc import Iterator, Sequence
@@ -9,7 +10,7 @@ from pathlib import Path
 
 from aetcd import rpc
 
-from controller.record import ManualRequest, Wish
+from controller.record import ManualRequest, Record, Wish
 from etcd import keys
 from etcd.channel import call
 from etcd.endpoints import Endpoint
@@ -76,6 +77,27 @@ def count(times: int) -> Answer:
         return [increment(running.replica) for _ in range(times)][-1]
 
 
+def count_each(**increments: int) -> tuple[dict[str, int], int]:
+    """Increment each counter so many times, as `count` does. Returns their last values, and the count epoch."""
+    with running_replicas(ENDPOINTS, count=1, timeout=2 * TIMEOUT) as [running]:
+        answers = [increment(running.replica, name=name) for name, times in increments.items() for _ in range(times)]
+    return {answer.counter: answer.value for answer in answers}, answers[-1].count_epoch
+
+
+def lose_volumes(deployment: Deployment, *members: int) -> None:
+    for member in members:
+        deployment.kubernetes.lose_volume(member)
+
+
+def lose_all_data(deployment: Deployment) -> None:
+    """Stop the controller and backup, and lose the record and all volumes."""
+    deployment.stop_controller()
+    deployment.stop_backup()
+    shutil.rmtree(deployment.folder / "snapshots")
+    deployment.kubernetes.write_record(Record(), str(deployment.kubernetes.version), "")
+    lose_volumes(deployment, *range(3))
+
+
 def copy_volume(deployment: Deployment, number: int) -> Path:
     """Return a copy of a member's volume with all increments so far, which reach the database with a delay."""
     [revision] = [pair.mod_revision for pair in all_keys(ENDPOINTS) if pair.key == keys.total_key("")]
@@ -94,6 +116,17 @@ def wait_until_saved(deployment: Deployment, clients: CountingClients) -> None:
     clients.wait_for_progress("it counts")
     now = time.time()
     wait_until(lambda: deployment.has_saved(now), "backup has what was counted")
+
+
+def wait_until_uploaded(deployment: Deployment) -> None:
+    """Wait until the bucket has all that was counted before this call."""
+    called_at = time.monotonic()
+
+    def is_uploaded() -> bool:
+        elapsed, age = time.monotonic() - called_at, deployment.bucket().get("age")
+        return age is not None and age <= elapsed
+
+    wait_until(is_uploaded, "the bucket has what was counted")
 
 
 def wait_until_restored(deployment: Deployment, clients: CountingClients, description: str) -> None:
@@ -129,11 +162,11 @@ def data_epoch_of(deployment: Deployment, number: int) -> int | None:
     return data_epoch(pod.data_dir) if pod is not None else None
 
 
-def make_manual_request(deployment: Deployment, wish: Wish, member: int = -1) -> None:
+def make_manual_request(deployment: Deployment, wish: Wish, **arguments: object) -> None:
     """Write a manual request into the record, as `make restore` and `make replace-member` do."""
     kubernetes = deployment.kubernetes
     with kubernetes.lock:
-        request = ManualRequest(f"request-{time.monotonic()}", wish, "", member)
+        request = ManualRequest(f"request-{time.monotonic()}", wish, **arguments)
         kubernetes.record, kubernetes.version = replace(kubernetes.record, request=request), kubernetes.version + 1
 
 

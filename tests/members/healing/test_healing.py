@@ -13,6 +13,7 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from local import garage
+from tests.members.healing.bucket_scenarios import BUCKET_SCENARIOS
 from tests.members.healing.scenarios import PREVIOUS_ETCD_MODULE, SCENARIOS
 from tools import etcd_programs
 
@@ -28,6 +29,9 @@ _ALWAYS = (
     "changed_etcd_version",
     "format_1",
     "format_2",
+    "stored_bucket",
+    "taken_bucket_and_restart",
+    "mistyped_prefix",
 )
 
 
@@ -37,8 +41,10 @@ _ALWAYS = (
 def test_deployment_heals_by_itself(scenario, programs):
     if os.geteuid() != 0 or shutil.which("ip") is None:
         pytest.skip("this needs root, and iproute2")
+    if scenario == "taken_bucket" and shutil.which("promtool") is None:
+        pytest.skip("`make promtool` installs promtool")
     etcd_programs.build(PREVIOUS_ETCD_MODULE)  # the isolated process below has no network to download it
-    if scenario == "incomplete_bucket":
+    if SCENARIOS[scenario] in BUCKET_SCENARIOS:
         garage.install()
     command = [*_ISOLATED, sys.executable, "-m", "tests.members.healing.scenarios", str(programs), scenario]
     # Not in `tmp_path`: the path of a socket in it would be too long.

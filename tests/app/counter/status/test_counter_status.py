@@ -18,7 +18,7 @@ from tests.waiting import wait_until
 
 class FakeStatus:
     def on_get(self, _request, response):
-        offsite = {"url": "s3://numbers", "age": 9.0, "problem": "it is full", "last_epoch": 1, "may_have_count": True}
+        offsite = {"url": "s3://numbers", "age": 9.0, "problem": "it is full", "read_only": False, "last_epoch": 1}
         response.media = {"says": "add etcd-1", "urgent": False, "log_lag": 0.5, "offsite": offsite}
 
 
@@ -60,7 +60,11 @@ def test_status_has_replicas_members_controller_and_backup(replica, store, reade
         "replicas": [{"pod": "pod-1", "node": "node-1", "share": None}],
         "members": [{"name": "etcd-0", "ready": None, "votes": None, "leads": None, "revision": None, "bytes": None}],
         "controller": "add etcd-1",
-        "backup": {"snapshot_age": None, "log_lag": 0.5, "offsite": {"age": 9.0, "problem": "it is full"}},
+        "backup": {
+            "snapshot_age": None,
+            "log_lag": 0.5,
+            "offsite": {"age": 9.0, "problem": "it is full", "read_only": False},
+        },
     }
 
 

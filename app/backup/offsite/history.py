@@ -1,0 +1,74 @@
+"""The history of this deployment's count: the clusters of etcd that it has had, one for each epoch.
+
+The bucket's newest data are another history's if a second deployment has continued from the bucket, or if this one
+began without it, for example because of a mistyped prefix.
+"""
+
+from backup.offsite.bucket import StoredObject
+from backup.snapshots import Snapshots
+
+
+class History:
+    """Tells this deployment's data from those of another history. Safe for use by many threads."""
+
+    def __init__(self, snapshots: Snapshots) -> None:
+        self._snapshots = snapshots
+        self._present: tuple[int, int] | None = None  # cluster and epoch
+        self._seen: dict[int, int] = {}  # the epochs of the clusters that were present since backup started
+        # Another history's data that the controller has heard of, and this deployment's last epoch at that time.
+        self._reported: tuple[StoredObject, int] | None = None
+        self._has_record = False
+
+    @property
+    def is_known(self) -> bool:
+        """Whether backup has learned its history. An empty volume does not mean that the members are empty, too."""
+        return self._has_record or bool(self._epochs())
+
+    def is_other(self, stored: StoredObject) -> bool:
+        """Return whether an object in the bucket belongs to another history. This does not read the volume."""
+        if self._present is not None:
+            cluster, epoch = self._present
+            if stored.cluster == cluster:
+                return False
+            if stored.version.epoch >= epoch:
+                return True
+        # A new volume does not know the earlier clusters, so data from before its first epoch count as ours.
+        epochs = self._epochs()
+        is_ours = epochs.get(stored.cluster) == stored.version.epoch
+        return not is_ours and any(epoch <= stored.version.epoch for epoch in epochs.values())
+
+    def note_record(self, cluster: int, epoch: int, newest: StoredObject | None) -> None:
+        """Note the cluster in the controller's record, if its epoch is not 0. `newest` is the bucket's newest object.
+
+        The controller is about to hear whether that object is another history's. If so, it begins no more epochs on
+        its own. So a later epoch is a person's, who has either merged the two histories or gone back on purpose.
+        """
+        if epoch:
+            self._note_present(cluster, epoch)
+        self._has_record = True
+        if newest and self.is_other(newest) and not (self._reported and self._reported[0].cluster == newest.cluster):
+            self._reported = newest, max(newest.version.epoch, *self._epochs().values())
+
+    def note_running(self, cluster: int, epoch: int) -> None:
+        """Note the cluster that answers. Raises OSError."""
+        self._note_present(cluster, epoch)
+        if self._reported and epoch > self._reported[1]:
+            self.adopt(self._reported[0])
+            self._reported = None
+
+    def adopt(self, stored: StoredObject) -> None:
+        """Make an object's cluster a part of this history. Raises OSError."""
+        self._snapshots.set_epoch(stored.cluster, stored.version.epoch)
+
+    def branch_off(self, stored: StoredObject) -> None:
+        """Note that a rehearsal begins with the data of a cluster that goes on counting. Raises OSError.
+
+        No data have epoch 0, so all in the bucket remains another history's, even if the rehearsal may write later.
+        """
+        self._snapshots.set_epoch(stored.cluster, 0)
+
+    def _note_present(self, cluster: int, epoch: int) -> None:
+        self._present, self._seen = (cluster, epoch), {**self._seen, cluster: epoch}
+
+    def _epochs(self) -> dict[int, int]:
+        return {**self._snapshots.epochs(), **self._seen}

@@ -1,0 +1,317 @@
+"""Scenarios with a real bucket. Where two histories meet, `orders` is larger in one, and `invoices` in the other."""
+
+import json
+import shutil
+import tarfile
+import time
+from contextlib import closing, contextmanager
+
+from aetcd.rpc import TxnRequest
+
+from controller.record import Wish
+from etcd import keys
+from etcd.client import EtcdClient
+from etcd.operations import delete
+from local.garage import BUCKET, running_garage
+from service.web import call
+from tests.members.cluster import TIMEOUT, wait_until
+from tests.members.healing.deployment import BACKUP_METRICS_URL, BACKUP_URL, FORMATS
+from tests.members.healing.second_deployment import SHARED_HOST, count_elsewhere, make_link
+from tests.members.healing.steps import (
+    ENDPOINTS,
+    count,
+    count_each,
+    epoch_of,
+    is_running,
+    lose_all_data,
+    make_manual_request,
+    wait_until_healthy,
+    wait_until_uploaded,
+)
+from tests.members.load import increment, running_replicas, total_of
+from tests.monitoring.promtool import alert_errors
+
+
+@contextmanager
+def _with_bucket(deployment):
+    """Give the deployment a bucket that a second deployment can reach, too. Yields the server."""
+    make_link()
+    with running_garage(deployment.folder / "garage", SHARED_HOST) as garage:
+        deployment.restart_backup(**garage.backup_variables())
+        yield garage
+
+
+def _count_and_upload(deployment, **increments):
+    values, count_epoch = count_each(**increments)
+    wait_until_uploaded(deployment)
+    return values, count_epoch
+
+
+def _deploy_again(deployment, **backup_variables):
+    """Start what is stopped, in the order of `pulumi up`."""
+    deployment.restart_backup(**backup_variables)
+    wait_until(lambda: deployment.backup_status() is not None, "backup answers")
+    deployment.start_controller()
+    for member in list(deployment.kubernetes.pods):
+        deployment.kubernetes.return_node(member)
+
+
+def _stop_all(deployment):
+    """End all pods, and keep the volumes and the record."""
+    deployment.stop_controller()
+    deployment.stop_backup()
+    for member in range(3):
+        deployment.kubernetes.lose_node(member, keeps_volume=True)
+
+
+def _wait_for_advice(deployment):
+    """Wait until the backup of a running deployment has found another history."""
+    wait_until(lambda: deployment.bucket().get("problem"), "backup reports a problem", timeout=2 * TIMEOUT)
+    assert "another deployment is counting" in deployment.bucket()["problem"]
+    assert "run `ha-counter restore latest`" in deployment.bucket()["problem"]
+
+
+def _assert_members_wait(deployment, advice="run `ha-counter restore latest`"):
+    """Check that the controller has refused to start all members, and names the remedy."""
+    for member in range(3):
+        log = deployment.folder / f"etcd-{member}.log"
+        wait_until(lambda: advice in log.read_text().splitlines()[-1], "the member waits")  # noqa: B023
+    assert not any(map(is_running, range(3)))
+
+
+def _restore(deployment, wish=Wish.CONTINUE, **arguments):
+    """Do what `ha-counter restore` does. By default, that is `restore latest`."""
+    make_manual_request(deployment, wish, **arguments)
+    wait_until(lambda: deployment.kubernetes.record.open_request is None, "the restore is done", timeout=2 * TIMEOUT)
+
+
+def _assert_continues_from(deployment, *histories):
+    """Check that each counter continues from its largest value, in a new count epoch, and that the bucket gets it."""
+    largest = {name: max(values.get(name, 0) for values, _ in histories) for name in ("orders", "invoices")}
+    values, count_epoch = _count_and_upload(deployment, orders=1, invoices=1)
+    assert values == {name: value + 1 for name, value in largest.items()}
+    assert count_epoch > max(count_epoch for _, count_epoch in histories)
+    assert deployment.bucket()["problem"] is None
+    return values, count_epoch
+
+
+def _assert_survives_loss(deployment, history):
+    lose_all_data(deployment)
+    _deploy_again(deployment)
+    _assert_continues_from(deployment, history)
+
+
+def _lose_bucket_to_drill(deployment):
+    """Have a second deployment take the bucket, while the first one goes on. Returns both histories."""
+    _count_and_upload(deployment, orders=10, invoices=10)
+    drill = count_elsewhere(deployment.backup_variables, invoices=20)
+    return count_each(orders=90, invoices=1), drill
+
+
+def taken_bucket(deployment, rng):
+    """A drill takes the bucket from production. The alert fires, and the advised command is typed before a loss."""
+    with _with_bucket(deployment):
+        histories = _lose_bucket_to_drill(deployment)
+        _wait_for_advice(deployment)
+        metrics = call(BACKUP_METRICS_URL, 5.0).decode()
+        assert alert_errors(metrics, "another deployment is counting", deployment.folder) == ""
+        _restore(deployment)
+        _assert_survives_loss(deployment, _assert_continues_from(deployment, *histories))
+
+
+def taken_bucket_and_restart(deployment, rng):
+    """The same, but production restarts. It waits, and its backup keeps its own count."""
+    with _with_bucket(deployment):
+        histories = _lose_bucket_to_drill(deployment)
+        counted_at = time.time()
+        wait_until(lambda: deployment.has_saved(counted_at), "backup has what was counted")
+        _stop_all(deployment)
+        _deploy_again(deployment)
+        _assert_members_wait(deployment)
+        assert json.loads(call(f"{BACKUP_URL}/exports", TIMEOUT, None, b""))["named_sum"] == 100 + 11
+        _restore(deployment)
+        _assert_continues_from(deployment, *histories)
+
+
+def _move_away(deployment, **backup_variables):
+    """Stop the deployment, and count on in a second one, which never gets the last orders. Returns both histories."""
+    _count_and_upload(deployment, orders=10, invoices=10)
+    deployment.stop_backup()
+    first = count_each(orders=5)
+    _stop_all(deployment)
+    return first, count_elsewhere(deployment.backup_variables | backup_variables, orders=1, invoices=90)
+
+
+def way_back(deployment, rng):
+    """The count moves to a second cluster, and back to the first one, which still has its volumes."""
+    with _with_bucket(deployment):
+        histories = _move_away(deployment)
+        _deploy_again(deployment)
+        _assert_members_wait(deployment)
+        deployment.stop_backup()
+        _assert_members_wait(deployment, "backup does not answer")
+        deployment.start_backup()
+        _restore(deployment)
+        _assert_continues_from(deployment, *histories)
+
+
+def way_back_from_other_stack(deployment, rng):
+    """The second deployment was another stack, and the first one has lost its snapshots' volume meanwhile."""
+    with _with_bucket(deployment):
+        histories = _move_away(deployment, OFFSITE_OWNER="ha-counter/new", OFFSITE_FORMER_OWNER="ha-counter/dev")
+        shutil.rmtree(deployment.folder / "snapshots")
+        _deploy_again(deployment)
+        _assert_members_wait(deployment, "offsiteFormerOwner ha-counter/new")
+        make_manual_request(deployment, Wish.CONTINUE)
+        _assert_members_wait(deployment, "the restore waits")
+        deployment.restart_backup(OFFSITE_FORMER_OWNER="ha-counter/new")
+        wait_until(lambda: deployment.kubernetes.record.open_request is None, "the restore is done")
+        _assert_continues_from(deployment, *histories)
+
+
+def way_back_without_bucket(deployment, rng):
+    """The bucket does not answer, so the members start with their own data. When it is back, backup advises."""
+    with _with_bucket(deployment) as garage:
+        histories = _move_away(deployment)
+        garage.stop()
+        _deploy_again(deployment)
+        wait_until_healthy(deployment)
+        assert (epoch_of(deployment), total_of(ENDPOINTS, "invoices")) == (1, 10)
+        garage.start()
+        wait_until(lambda: deployment.bucket().get("has_other_history"), "backup has read the bucket")
+        _restore(deployment)
+        _assert_continues_from(deployment, *histories)
+
+
+def way_back_on_purpose(deployment, rng):
+    """`--count back` ends the wait, too. The other history stays dropped, even if the bucket has got nothing since."""
+    with _with_bucket(deployment) as garage:
+        _count_and_upload(deployment, orders=10, invoices=10)
+        deployment.take_snapshot()
+        snapshot = json.loads(call(f"{BACKUP_URL}/snapshots", 5.0))["newest"]
+        _stop_all(deployment)
+        count_elsewhere(deployment.backup_variables, orders=90)
+        garage.run("bucket", "deny", "--write", BUCKET, "--key", garage.access_key_id)
+        _deploy_again(deployment)
+        _assert_members_wait(deployment)
+        _restore(deployment, Wish.SNAPSHOT, snapshot=snapshot, back=True)
+        wait_until(lambda: "keys are refused" in (deployment.bucket().get("problem") or ""), "backup tries to upload")
+        _stop_all(deployment)
+        _deploy_again(deployment)
+        wait_until_healthy(deployment)
+        _restore(deployment)
+        assert count_each(orders=1)[0] == {"orders": 11}
+
+
+def _recover_with_wrong_prefix(deployment):
+    """Lose the deployment, and count in a new one that has a wrong prefix. Returns both histories."""
+    real = _count_and_upload(deployment, orders=100, invoices=1, refunds=3)
+    lose_all_data(deployment)
+    _deploy_again(deployment, OFFSITE_URL=f"s3://{BUCKET}/typo")
+    return real, _count_and_upload(deployment, orders=1, invoices=5, refunds=1)
+
+
+def mistyped_prefix(deployment, rng):
+    """A recovery begins at 1, because its prefix is wrong. The prefix is corrected. Both histories have epoch 1."""
+    with _with_bucket(deployment):
+        histories = _recover_with_wrong_prefix(deployment)
+        with closing(EtcdClient(ENDPOINTS[:3])) as etcd:
+            etcd.transact(TxnRequest(success=[delete(keys.total_key("refunds"))]))
+        with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:  # this one survives, and remembers
+            first = increment(running.replica, name="tickets", key="a")
+            deployment.restart_backup(OFFSITE_URL=f"s3://{BUCKET}")
+            _wait_for_advice(deployment)
+            _restore(deployment)
+            wait_until(lambda: running.replica.count_epoch > first.count_epoch, "another count epoch begins")
+            assert increment(running.replica, name="refunds").value == 4
+            assert increment(running.replica, name="tickets", key="a").value == first.value
+        _assert_survives_loss(deployment, _assert_continues_from(deployment, *histories))
+
+
+def mistyped_prefix_and_restore(deployment, rng):
+    """The same, but a restore is tried before the typo is found. So the real count has the earlier epoch."""
+    with _with_bucket(deployment):
+        histories = _recover_with_wrong_prefix(deployment)
+        _restore(deployment)
+        deployment.restart_backup(OFFSITE_URL=f"s3://{BUCKET}")
+        _wait_for_advice(deployment)
+        _restore(deployment)
+        _assert_continues_from(deployment, *histories)
+
+
+def rehearsal(deployment, rng):
+    """A rehearsal with production's own key continues the count, and writes nothing."""
+    with _with_bucket(deployment) as garage:
+        _count_and_upload(deployment, orders=10)
+        variables = deployment.backup_variables | {"OFFSITE_OWNER": "ha-counter/rehearsal", "OFFSITE_READ_ONLY": "true"}
+        values, _ = count_elsewhere(variables, orders=5)
+        assert values == {"orders": 15}
+        cluster = f"-C{deployment.kubernetes.record.cluster_id:016x}-"
+        assert [each for each in garage.client().list().collect() if cluster not in each["path"]] == []
+        deployment.restart_backup()  # so that it looks at the bucket now
+        assert _count_and_upload(deployment, orders=1)[0] == {"orders": 11}
+        assert deployment.bucket()["problem"] is None
+
+
+def stored_bucket(deployment, rng):
+    """A bucket that release ba430230 wrote, which is format 4, continues all counters and knows all keys."""
+    with tarfile.open(FORMATS / "4.tar.xz") as archive:
+        archive.extractall(deployment.folder, filter="data")
+    expected, objects = json.loads((deployment.folder / "told.json").read_text()), deployment.folder / "bucket"
+    with running_garage(deployment.folder / "garage") as garage:
+        for file in filter(lambda path: path.is_file(), objects.rglob("*")):
+            garage.client().put(str(file.relative_to(objects)), file)
+        lose_all_data(deployment)
+        _deploy_again(deployment, **garage.backup_variables())
+        with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:
+            for name, values in expected["keys"].items():
+                assert {key: increment(running.replica, name=name, key=key).value for key in values} == values
+            for name, total in expected["totals"].items():
+                assert increment(running.replica, name=name).value == total + 1
+            assert running.replica.count_epoch > expected["count_epoch"]
+        wait_until_uploaded(deployment)
+
+
+def incomplete_bucket(deployment, rng):
+    """All volumes are lost twice. The bucket lacks a piece of the journal, and then its newest snapshot."""
+    with _with_bucket(deployment) as garage:
+        objects = garage.client()
+
+        def count_and_upload(replica, name):
+            answer = increment(replica, name=name)
+            wait_until_uploaded(deployment)
+            return answer
+
+        with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:
+            count_and_upload(running.replica, "invoices")
+            earlier_pieces = objects.list("journal").collect()
+            count_and_upload(running.replica, "orders")
+            lost_pieces = [piece for piece in objects.list("journal").collect() if piece not in earlier_pieces]
+            last = count_and_upload(running.replica, "invoices")
+            lose_all_data(deployment)
+            objects.delete([piece["path"] for piece in lost_pieces])
+            _deploy_again(deployment)
+            wait_until(lambda: running.replica.count_epoch > last.count_epoch, "another count epoch begins")
+            last = count_and_upload(running.replica, "orders")
+            assert last.value == 2, "the replica has not merged what the lost piece had"
+        lose_all_data(deployment)
+        for snapshot in objects.list("snapshots", offset="snapshots/E000002").collect():
+            objects.put(snapshot["path"], b"damaged")
+        _deploy_again(deployment)
+        assert count(1).count_epoch > last.count_epoch
+        assert (total_of(ENDPOINTS, "invoices"), total_of(ENDPOINTS, "orders"), epoch_of(deployment)) == (2, 2, 3)
+
+
+BUCKET_SCENARIOS = (
+    taken_bucket,
+    taken_bucket_and_restart,
+    way_back,
+    way_back_from_other_stack,
+    way_back_without_bucket,
+    way_back_on_purpose,
+    mistyped_prefix,
+    mistyped_prefix_and_restore,
+    rehearsal,
+    stored_bucket,
+    incomplete_bucket,
+)
