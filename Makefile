@@ -23,7 +23,8 @@ $(if $(strip $(MISTAKES)),$(error $(strip $(MISTAKES)) Nothing was done))
 
 WHERE := $${STACK:+--stack="$$STACK"} $${CONTEXT:+--context="$$CONTEXT"} $${CLUSTER:+--cluster="$$CLUSTER"}
 ENGINES := $${ENGINE:+--engine="$$ENGINE"}
-WHICH := $${SNAPSHOT:+--snapshot="$$SNAPSHOT"} $${FILE:+--file="$$FILE"}
+HA_COUNTER := $(PYTHON) -m ops.commands $(WHERE)
+OUTPUT := $${FORMAT:+--output="$$FORMAT"}
 LONG := $(if $(ALL),-m '')
 AGREED := $(if $(filter 1 yes,$(YES)),--yes)
 
@@ -47,8 +48,8 @@ up preview output rotate:
 token: .venv/bin/python ## print a new token for a client, and its hash for the config
 	@$(PYTHON) -m cli.token
 
-status: .venv/installed ## show the count, what is wrong, and the state of each part
-	@$(PYTHON) -m ops.commands status $(WHERE)
+status: .venv/installed ## show the count, what is wrong, and the state of each part (FORMAT=json: for programs)
+	@$(HA_COUNTER) status $(OUTPUT)
 
 tour: .venv/installed ## watch the counter survive faults, in a minute (asks first; YES=1 skips the question; RECORD=... saves a picture)
 	@$(PYTHON) -m tour $(WHERE) $(AGREED) $${RECORD:+--record="$$RECORD"}
@@ -59,23 +60,22 @@ down destroy:
 	@$(PYTHON) -m ops.stack $@ $(WHERE) $(ENGINES) $(AGREED)
 
 snapshot: .venv/installed ## take a snapshot of the data now
-	@$(PYTHON) -m ops.commands take $(WHERE)
+	@$(HA_COUNTER) snapshot
 
 snapshots: .venv/installed ## list the snapshots that you can restore (FORMAT=json: for programs)
-	@$(PYTHON) -m ops.commands list $(WHERE) $${FORMAT:+--format="$$FORMAT"}
+	@$(HA_COUNTER) snapshots $(OUTPUT)
 
 export: .venv/installed ## copy the data to FILE=..., to restore them here or elsewhere (SNAPSHOT=latest or NAME; YES=1 overwrites the file)
-	@: $${FILE:?say where: FILE=...}
-	@$(PYTHON) -m ops.commands export $(WHERE) $(WHICH) $(AGREED)
+	@$(HA_COUNTER) export $${SNAPSHOT:+--snapshot="$$SNAPSHOT"} $(AGREED) -- "$${FILE:?say where: FILE=...}"
 
 restore: .venv/installed ## restore the data from SNAPSHOT=latest or NAME, from FILE=..., or begin with EMPTY=yes (asks first; YES=1 skips the question; COUNT=back or continue)
-	@$(PYTHON) -m ops.commands restore $(WHERE) $(WHICH) $(AGREED) $(if $(filter yes,$(EMPTY)),--empty) $${COUNT:+--count="$$COUNT"}
+	@$(HA_COUNTER) restore $${FILE:+--file="$$FILE"} $(AGREED) $(if $(filter yes,$(EMPTY)),--empty) $${COUNT:+--count="$$COUNT"} $${SNAPSHOT:+-- "$$SNAPSHOT"}
 
 replace-member: .venv/installed ## replace member N=..., whose node is permanently lost (asks first; YES=1 skips the question)
-	@$(PYTHON) -m ops.commands replace-member $(WHERE) --member="$${N:?say which: N=...}" $(AGREED)
+	@$(HA_COUNTER) replace-member $(AGREED) -- "$${N:?say which: N=...}"
 
 move-member: .venv/installed ## move member N=... to the best zone and node, while clients count (asks first; YES=1 skips the question)
-	@$(PYTHON) -m ops.commands move-member $(WHERE) --member="$${N:?say which: N=...}" $(AGREED)
+	@$(HA_COUNTER) move-member $(AGREED) -- "$${N:?say which: N=...}"
 
 render: .venv/installed ## write the manifests as YAML, to deploy them without Pulumi (FILE=... or DIR=...)
 	@$(PYTHON) -m ops.render $${STACK:+--stack="$$STACK"} $${FILE:+--file="$$FILE"} $${DIR:+--dir="$$DIR"}

@@ -4,7 +4,7 @@ import sys
 from collections.abc import Callable
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
 
 import click
 
@@ -14,6 +14,8 @@ from tools.errors import exit_code
 
 if TYPE_CHECKING:
     from cli.deployment import Deployment
+
+_Command = TypeVar("_Command", bound=Callable[..., Any])
 
 _yes = click.option("--yes", "-y", is_flag=True, help="Don't ask.")
 _output = click.option(
@@ -36,29 +38,68 @@ def _member_number(text: str) -> int:
 _member = click.argument("member", metavar="N", type=_member_number)
 
 
-def _not_empty(_context: click.Context, _option: click.Parameter, value: str | None) -> str:
-    """Refuse what an unset shell variable leaves, because the command would act on the default instead."""
-    if value is not None and not value.strip():
-        raise click.BadParameter("it is empty: give it a value, or leave it out")
-    return value or ""
+def _note_flag(context: click.Context, option: click.Parameter, value: str | None) -> None:
+    """Keep a flag's value. Refuse what an unset shell variable leaves, because the command would act on the default."""
+    if value is not None:
+        if not value.strip():
+            raise click.BadParameter("it is empty: give it a value, or leave it out")
+        context.meta[str(option.name)] = value
 
 
-def _with_deployment(command: Callable[..., int | None]) -> Callable[..., None]:
-    """Give a command kubectl's flags, and pass it the deployment that they choose."""
+def _kubectl_flags(command: _Command) -> _Command:
+    """Add kubectl's flags. They may come before and after the command's name, and the later ones count."""
+    for names, metavar, default in (
+        (("--namespace", "-n"), "NAME", "the context's if it has a deployment, or else the only deployment's"),
+        (("--context",), "NAME", "the current context"),
+        (("--kubeconfig",), "FILE", "KUBECONFIG or ~/.kube/config"),
+    ):
+        option = click.option(
+            *names, metavar=metavar, callback=_note_flag, expose_value=False, help=f"[default: {default}]"
+        )
+        command = option(command)
+    return command
 
-    @click.option("--kubeconfig", metavar="FILE", callback=_not_empty, help="[default: KUBECONFIG or ~/.kube/config]")
-    @click.option("--context", metavar="NAME", callback=_not_empty, help="[default: the current context]")
-    @click.option("--namespace", "-n", metavar="NAME", callback=_not_empty, help="[default: the only deployment's]")
-    @wraps(command)
-    def run(kubeconfig: str, context: str, namespace: str, **arguments: Any) -> None:  # noqa: ANN401 - the command's
-        from cli.deployment import find_deployment
 
-        sys.exit(exit_code(lambda: command(find_deployment(kubeconfig, context, namespace), **arguments)))
+def _with_deployment(*, changes: bool = False) -> Callable[[Callable[..., int | None]], Callable[..., None]]:
+    """Pass a command the deployment that kubectl's flags choose. If it `changes` something, first say where."""
 
-    return run
+    def decorate(command: Callable[..., int | None]) -> Callable[..., None]:
+        def run(**arguments: Any) -> int | None:  # noqa: ANN401 - the command's
+            from cli.deployment import find_deployment
+
+            flags = click.get_current_context().meta
+            deployment = find_deployment(*(flags.get(name, "") for name in ("kubeconfig", "context", "namespace")))
+            if changes:
+                print(f"in {deployment.location}", file=sys.stderr)
+            return command(deployment, **arguments)
+
+        return _kubectl_flags(wraps(command)(lambda **arguments: sys.exit(exit_code(lambda: run(**arguments)))))
+
+    return decorate
 
 
-@click.group(context_settings={"help_option_names": ["--help", "-h"], "max_content_width": 120})
+class _Interrupted(BaseException):
+    """Ctrl-C, under a name that click does not catch."""
+
+
+class _Group(click.Group):
+    """Lets Ctrl-C end the program by its signal. After click's exit code 1, a shell would go on with its loop."""
+
+    def invoke(self, ctx: click.Context) -> Any:  # noqa: ANN401 - as in click
+        try:
+            return super().invoke(ctx)
+        except KeyboardInterrupt as interrupt:
+            raise _Interrupted(str(interrupt) or "interrupted") from None
+
+    def main(self, *arguments: Any, **options: Any) -> Any:  # noqa: ANN401 - as in click
+        try:
+            return super().main(*arguments, **options)
+        except _Interrupted as interrupt:
+            raise KeyboardInterrupt(*interrupt.args) from None
+
+
+@click.group(cls=_Group, context_settings={"help_option_names": ["--help", "-h"], "max_content_width": 120})
+@_kubectl_flags
 @click.version_option(package_name="ha-counter", message="%(prog)s %(version)s")
 def main() -> None:
     """Operate a highly available counter. All it needs is a kubeconfig.
@@ -78,7 +119,7 @@ def main() -> None:
 
 @main.command(epilog="Example: ha-counter status --output json")
 @_output
-@_with_deployment
+@_with_deployment()
 def status(deployment: "Deployment", output_format: str) -> int:
     """Show the count, what is wrong, and the state of each part. The exit code is 1 if something is wrong."""
     from cli.status import print_status
@@ -89,7 +130,7 @@ def status(deployment: "Deployment", output_format: str) -> int:
 @main.command(epilog="Example: ha-counter counters invoices-")
 @click.argument("prefix", default="")
 @_output
-@_with_deployment
+@_with_deployment()
 def counters(deployment: "Deployment", prefix: str, output_format: str) -> None:
     """List the counters' names and totals. With PREFIX, list only those whose names begin with it."""
     from cli.counters import print_counters
@@ -100,7 +141,7 @@ def counters(deployment: "Deployment", prefix: str, output_format: str) -> None:
 @main.command(epilog="Example: ha-counter delete invoices-2019")
 @click.argument("name")
 @_yes
-@_with_deployment
+@_with_deployment(changes=True)
 def delete(deployment: "Deployment", name: str, yes: bool) -> None:
     """Delete a counter. Shows its total, and asks."""
     from cli.counters import delete
@@ -109,7 +150,7 @@ def delete(deployment: "Deployment", name: str, yes: bool) -> None:
 
 
 @main.command(epilog="Example: ha-counter snapshot --namespace orders")
-@_with_deployment
+@_with_deployment(changes=True)
 def snapshot(deployment: "Deployment") -> None:
     """Take a snapshot of the data now."""
     from cli.snapshots import take
@@ -119,7 +160,7 @@ def snapshot(deployment: "Deployment") -> None:
 
 @main.command(epilog="Example: ha-counter snapshots --output json")
 @_output
-@_with_deployment
+@_with_deployment()
 def snapshots(deployment: "Deployment", output_format: str) -> None:
     """List the snapshots that you can restore."""
     from cli.snapshots import print_list
@@ -128,12 +169,12 @@ def snapshots(deployment: "Deployment", output_format: str) -> None:
 
 
 @main.command(epilog="Example: ha-counter export orders.db")
-@click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
+@click.argument("file", type=click.Path(dir_okay=False, allow_dash=True))
 @click.option("--snapshot", metavar="NAME", default="latest", show_default=True, help="The snapshot to export.")
 @click.option("--yes", "-y", is_flag=True, help="Overwrite the file if it exists.")
-@_with_deployment
-def export(deployment: "Deployment", file: Path, snapshot: str, yes: bool) -> None:
-    """Copy the data to a file. You can restore it here or elsewhere."""
+@_with_deployment()
+def export(deployment: "Deployment", file: str, snapshot: str, yes: bool) -> None:
+    """Copy the data to a file. You can restore it here or elsewhere. The FILE - is standard output."""
     from cli.snapshots import export
 
     export(deployment, snapshot, file, yes)
@@ -141,7 +182,7 @@ def export(deployment: "Deployment", file: Path, snapshot: str, yes: bool) -> No
 
 @main.command(epilog="Example: ha-counter restore --file orders.db --count back")
 @click.argument("snapshot", default="")
-@click.option("--file", type=click.Path(exists=True, dir_okay=False, path_type=Path), help="Restore an exported file.")
+@click.option("--file", type=click.File("rb"), help="Restore an exported file. - is standard input.")
 @click.option("--empty", is_flag=True, help="Begin without any data.")
 @click.option(
     "--count",
@@ -150,9 +191,9 @@ def export(deployment: "Deployment", file: Path, snapshot: str, yes: bool) -> No
     "[default: asks; back with --yes]",
 )
 @_yes
-@_with_deployment
+@_with_deployment(changes=True)
 def restore(
-    deployment: "Deployment", snapshot: str, file: Path | None, empty: bool, count: str | None, yes: bool
+    deployment: "Deployment", snapshot: str, file: BinaryIO | None, empty: bool, count: str | None, yes: bool
 ) -> None:
     """Restore the data from a snapshot or a file. Says what that does to the count, and asks.
 
@@ -167,7 +208,7 @@ def restore(
 @main.command(epilog="Example: ha-counter replace-member 1")
 @_member
 @_yes
-@_with_deployment
+@_with_deployment(changes=True)
 def replace_member(deployment: "Deployment", member: int, yes: bool) -> None:
     """Replace a member that is permanently lost. N is that of the pod etcd-N. Asks first."""
     from cli.replace_member import replace
@@ -178,7 +219,7 @@ def replace_member(deployment: "Deployment", member: int, yes: bool) -> None:
 @main.command(epilog="Example: ha-counter move-member 2")
 @_member
 @_yes
-@_with_deployment
+@_with_deployment(changes=True)
 def move_member(deployment: "Deployment", member: int, yes: bool) -> None:
     """Move a member to the best zone and node. N is that of the pod etcd-N. Asks first."""
     from cli.move_member import move

@@ -25,9 +25,7 @@ def delete(deployment: Deployment, name: str, yes: bool) -> None:
     """Delete a counter, if the user agrees. Raises CommandError if there is no such counter."""
     kube, namespace = deployment.kube, deployment.namespace
     if not name:
-        raise CommandError(
-            f"NAME is empty: it must be a counter's name, as `{deployment.command('counters')}` lists it"
-        )
+        raise CommandError("NAME is empty: it must be a counter's name, as `ha-counter counters` lists it")
     totals = Totals(totals_in(etcdctl(kube, namespace, "get", key_of(name)), "kvs"))
     if not totals.by_name:
         raise CommandError(
@@ -37,7 +35,6 @@ def delete(deployment: Deployment, name: str, yes: bool) -> None:
         f"This deletes the counter {name} in {deployment.location}. Its total is {format_total(totals.of(name))} now. "
         "If it is incremented again, it begins at 1, and repeats its numbers.",
         yes,
-        deployment.option("yes"),
     )
     # Clients may have counted while the user read the question.
     deleted = Totals(totals_in(etcdctl(kube, namespace, "del", "--prev-kv", key_of(name)), "prev_kvs"))

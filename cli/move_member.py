@@ -26,14 +26,16 @@ def move(deployment: Deployment, member: int, yes: bool) -> None:
     kube, namespace = deployment.kube, deployment.namespace
     cluster_record.require_member(kube, namespace, member)
     _require_safe_move(deployment, member)
+    current = placement.read(kube, namespace)
+    old_node = current.member_nodes[member]
+    may_stay = old_node["metadata"]["name"] in current.best_nodes_for(member)
     confirm(
         f"This moves etcd-{member} in {deployment.location}: it stops, its volume is deleted, and it gets "
-        "its data from the other members again. Counting continues, but depends on these members meanwhile.",
+        "its data from the other members again. Counting continues, but depends on these members meanwhile."
+        + (" No node is better than its present one, so it may land there again." if may_stay else ""),
         yes,
-        deployment.option("yes"),
     )
     _require_safe_move(deployment, member)  # the user may have taken minutes to answer
-    old_node = placement.read(kube, namespace).member_nodes[member]
     _delete_and_wait_for_node(deployment, member)
     cluster_record.wait_until_healthy(
         kube, namespace, condition=lambda: is_ready(kube.get(named("Pod", namespace, f"etcd-{member}")) or {})
@@ -53,7 +55,7 @@ def _blocking_reason(deployment: Deployment, member: int) -> str:
     if current.size < 3:
         return "no other members could keep the count meanwhile. Set etcdMembers to 3 first"
     if not current.prefers_other_zones:
-        return f"the deployed release does not spread members over zones. Run `{deployment.up_command()}` first"
+        return "the deployed release does not spread members over zones. Run `pulumi up` first"
     status = cluster_record.controller_status(kube, namespace)
     if status["row"] != Rule.ALL_WELL:
         return f"all members must be healthy, but the controller says: {status['says']}"
@@ -61,7 +63,13 @@ def _blocking_reason(deployment: Deployment, member: int) -> str:
     members = kube.get(stateful_set(namespace))
     if not (members and rollout.is_rolled_out(members)) or len(current.member_nodes) < current.size:
         return "all members must be ready, but one is starting, stopping or waiting for an update. Try again later"
-    if not current.has_node_for(member):
+    best_nodes, node = current.best_nodes_for(member), current.member_nodes[member]["metadata"]["name"]
+    if best_nodes == [node]:
+        cordon = deployment.kubectl_command("cordon", node)
+        return (
+            f"its node {node} is the best place, so it would land there again. To move it anyway, first run `{cordon}`"
+        )
+    if not best_nodes:
         return "no node would accept it. Uncordon or add a node where the setting `spread` allows another member"
     return ""
 
@@ -82,7 +90,7 @@ def _delete_and_wait_for_node(deployment: Deployment, member: int) -> None:
 
     title = f"etcd-{member} stops, and gets a new volume"
     with Steps([title]).shown() as steps, steps.step(title):
-        wait_for(f"{title}. `{deployment.complete_command('status')}` says why", has_next_pod_a_node)
+        wait_for(f"{title}. `{deployment.command('status')}` says why", has_next_pod_a_node)
 
 
 def _check_new_place(deployment: Deployment, member: int, old_node: Node) -> None:

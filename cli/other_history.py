@@ -44,5 +44,5 @@ def confirm_merge(deployment: Deployment, yes: bool) -> None:
     if yes:
         print(text, file=sys.stderr)
     else:
-        hint = f"If the other deployment has stopped, say yes without being asked: {deployment.option('yes')}"
+        hint = "If the other deployment has stopped, say yes without being asked: --yes"
         prompt(text, "Has the other deployment stopped? [y/N]", ("y", "yes"), hint)

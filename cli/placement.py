@@ -10,7 +10,7 @@ from tools.errors import CommandError
 
 def problems(deployment: Deployment) -> list[str]:
     def command_to_move(member: int) -> str:
-        return deployment.complete_command("move-member", deployment.option("member", member))
+        return deployment.command("move-member", str(member))
 
     with suppress(CommandError):  # the user may not read nodes, which belong to no namespace
         return placement.problems(deployment.kube, deployment.namespace, command_to_move)

@@ -22,12 +22,11 @@ def replace(deployment: Deployment, member: int, yes: bool) -> None:
             "permanently lost: its pod and its volume claim are deleted. If the other members have no quorum, a new "
             "epoch begins with the newest data that they or backup have, and data that only this member has are lost.",
             yes,
-            deployment.option("yes"),
         )
         request = cluster_record.write_request(kube, namespace, ManualRequest("", Wish.REPLACE, member=member))
     elif (request.wish, request.member) != (Wish.REPLACE, member):
         raise CommandError(
-            f"`{cluster_record.command_for(deployment, request)}` is still under way: wait until it is done, or "
+            f"`{cluster_record.command_for(request)}` is still under way: wait until it is done, or "
             f"withdraw it with `{WITHDRAW_COMMAND}`"
         )
     cluster_record.wait_until_healthy(kube, namespace, request)

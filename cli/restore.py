@@ -1,8 +1,10 @@
 """`restore`: have the controller begin a new epoch with the data of a snapshot or a file, or without any."""
 
+import shlex
 import sys
 from dataclasses import dataclass
 from pathlib import Path
+from typing import BinaryIO
 
 from backup import commands
 from backup.commands import Call, Snapshot
@@ -20,6 +22,8 @@ from tools.steps import Steps
 
 LATEST = "latest"
 
+_SOURCES = "say what to restore: latest, a snapshot's name, --file FILE or --empty"
+
 # After a restore, the count goes back to the restored one, or continues from the one that the replicas remember.
 BACK = "back"
 CONTINUE = "continue"
@@ -34,39 +38,34 @@ class Choice:
     """What to restore: at most one of a snapshot, a file and nothing. `count` is BACK, CONTINUE, or None to ask."""
 
     snapshot: str
-    file: Path | None
+    file: BinaryIO | None
     empty: bool
     count: str | None
 
 
 def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
-    """Request the chosen restore, and wait until it is done. Print the new epoch and count.
+    """Request the chosen restore, and wait until it is done. Print the new epoch and the counters.
 
     Without a choice, wait for the restore that was requested last. Raises CommandError if there is none.
     """
     kube, namespace = deployment.kube, deployment.namespace
-    option = deployment.option
-    hint = (
-        f"say what to restore: {option('snapshot', LATEST)}, {option('snapshot', 'NAME')}, {option('file', '...')} or "
-        f"{option('empty')}"
-    )
     source_count = sum(map(bool, (choice.snapshot, choice.file, choice.empty)))
     if source_count > 1:
-        raise CommandError(f"only one source can be restored; {hint}")
+        raise CommandError(f"only one source can be restored; {_SOURCES}")
     cluster_record.member_count(kube, namespace)  # raises CommandError if nothing is deployed
     record = cluster_record.read(kube, namespace)
     open_request, request = record.open_request, record.request
     if open_request is not None and open_request.wish is Wish.REPLACE:
         raise CommandError(
-            f"`{cluster_record.command_for(deployment, open_request)}` is still under way: run it again to wait for it"
+            f"`{cluster_record.command_for(open_request)}` is still under way: run it again to wait for it"
         )
     if source_count:
         request = cluster_record.write_request(kube, namespace, _confirmed_request(deployment, choice, yes))
     elif request is None or request.wish is Wish.REPLACE:
-        raise CommandError(f"no restore is under way: {hint}")
+        raise CommandError(f"no restore is under way: {_SOURCES}")
     else:
-        command = f"`{cluster_record.command_for(deployment, request)}`"
-        message = f"waiting for {command}" if open_request else f"{command} has ended; for another one, {hint}"
+        command = f"`{cluster_record.command_for(request)}`"
+        message = f"waiting for {command}" if open_request else f"{command} has ended; for another one, {_SOURCES}"
         print(message, file=sys.stderr)
     # A deployment whose members have never started has no replicas yet, and gets none if its `up` has ended.
     has_replicas = bool(pods_of(kube, namespace, "counter"))
@@ -76,19 +75,12 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
         )
     except KeyboardInterrupt:
         # The same command would restore a second time, and undo what was counted since the first time.
-        raise CommandError(
-            f"interrupted, but the restore goes on; `{deployment.command('restore')}` alone waits for it"
+        raise KeyboardInterrupt(
+            f"interrupted, but the restore goes on; `{deployment.command('restore')}` waits for it"
         ) from None
-    print(f"restored: epoch {cluster_record.read(kube, namespace).epoch}, {_describe_count(deployment)}")
+    print(f"restored: epoch {cluster_record.read(kube, namespace).epoch}\n{losses.describe_current(deployment)}")
     if not has_replicas:
-        print(f"there were no replicas: run `{deployment.up_command()}`, unless it is still running", file=sys.stderr)
-
-
-def _describe_count(deployment: Deployment) -> str:
-    current = totals.read(deployment.kube, deployment.namespace, limit=1)
-    count = f"count {current.of('')}"
-    named_counters = current.named_counters if current.is_known else "unknown"
-    return f"{count}, named counters {named_counters}" if named_counters else count
+        print("there were no replicas: run `pulumi up`, unless it is still running", file=sys.stderr)
 
 
 def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> ManualRequest:
@@ -109,22 +101,23 @@ def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> Man
 def _chosen_snapshot(choice: Choice, backup: Call) -> Snapshot:
     """Return the snapshot with the chosen name, or make one of the chosen file."""
     if choice.file:
+        if choice.file.isatty():
+            raise CommandError("--file - reads standard input, which is a terminal: redirect an exported file to it")
         steps = Steps(["file sent to backup, and verified"])
-        with steps.shown(), steps.step("file sent to backup, and verified"), choice.file.open("rb") as file:
-            return commands.upload(backup, file)
+        with steps.shown(), steps.step("file sent to backup, and verified"):
+            return commands.upload(backup, choice.file)
+    if Path(choice.snapshot).suffix or "/" in choice.snapshot or Path(choice.snapshot).is_file():
+        command = shlex.join(["ha-counter", "restore", "--file", choice.snapshot])
+        raise CommandError(f"{choice.snapshot!r} is not a snapshot's name. To restore a file, run `{command}`")
     snapshots: dict[str, Snapshot] = {each["name"]: each for each in commands.overview(backup)["snapshots"]}
     if choice.snapshot not in snapshots:
-        raise CommandError(f"SNAPSHOT={choice.snapshot}: no such snapshot; there are {', '.join([LATEST, *snapshots])}")
+        raise CommandError(f"there is no snapshot {choice.snapshot!r}; there are {', '.join([LATEST, *snapshots])}")
     return snapshots[choice.snapshot]
 
 
 def _confirm_latest(deployment: Deployment, choice: Choice, yes: bool) -> None:
-    option = deployment.option
     if choice.count == BACK:
-        raise CommandError(
-            f"{option('count', BACK)}: with {option('snapshot', LATEST)} the count always continues; name another "
-            "snapshot"
-        )
+        raise CommandError("--count back: with latest, the count always continues; name another snapshot")
     if other_history.exists(deployment):
         other_history.confirm_merge(deployment, yes)
     elif not yes:
@@ -132,13 +125,11 @@ def _confirm_latest(deployment: Deployment, choice: Choice, yes: bool) -> None:
             f"A new epoch of etcd begins in {deployment.location} with the newest data of backup and members, and the "
             f"count continues.\n{losses.describe_current(deployment)}",
             yes,
-            option("yes"),
         )
 
 
 def _confirmed_answer(deployment: Deployment, snapshot: Snapshot | None, choice: Choice, yes: bool) -> str:
     """Show which counters are ahead of the snapshot, or of empty data, and ask. Return BACK or CONTINUE."""
-    option = deployment.option
     answer = choice.count or (BACK if yes else "")
     if yes and answer == CONTINUE:
         return answer
@@ -151,13 +142,12 @@ def _confirmed_answer(deployment: Deployment, snapshot: Snapshot | None, choice:
             "\n".join([difference, *(f"{name}: {effect}" for name, effect in _EFFECTS.items())]),
             f"Which? [{BACK}/{CONTINUE}/N]",
             [*_EFFECTS],
-            f"To answer without being asked: {option('count', BACK)} or {option('count', CONTINUE)}, "
-            f"and {option('yes')}",
+            "To answer without being asked: --count back or --count continue, and --yes",
         )
     text = f"{difference}\n{_EFFECTS[answer]}"
     if yes:
         print(text, file=sys.stderr)  # after a restore of the wrong data, these totals are needed
-    confirm(text, yes, option("yes"))
+    confirm(text, yes)
     return answer
 
 

@@ -1,7 +1,12 @@
 """`snapshot`, `snapshots` and `export`: take, list and export backup's snapshots."""
 
 import hashlib
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
+from typing import BinaryIO
 
 from backup import commands
 from cli.deployed.backup import backup_client
@@ -20,30 +25,48 @@ def print_list(deployment: Deployment, output_format: str) -> None:
     print(commands.format_overview(overview, output_format))
 
 
-def export(deployment: Deployment, snapshot: str, file: Path, overwrite: bool) -> None:
-    """Export a snapshot to a file on this machine, from which any deployment can be restored.
+def export(deployment: Deployment, snapshot: str, file: str, overwrite: bool) -> None:
+    """Export a snapshot to a file on this machine, or to standard output. Any deployment can be restored from it.
 
-    The file is written completely or not at all. Raises CommandError if the export fails.
+    A file is written completely or not at all. Raises CommandError if the export fails.
     """
-    if file.exists() and not overwrite:
-        raise CommandError(f"FILE={file}: the file exists. To overwrite it, add {deployment.option('yes')}")
-    if not file.parent.is_dir():
-        raise CommandError(f"FILE={file}: there is no folder {file.parent}")
+    is_piped, path = file in ("-", "/dev/stdout"), Path(file)
+    if is_piped and sys.stdout.isatty():
+        raise CommandError("standard output is a terminal, and the data are not text: redirect it, or name a file")
+    if not is_piped and path.exists() and not overwrite:
+        raise CommandError(f"the file {file} exists. To overwrite it, add --yes")
+    if not path.parent.is_dir():
+        raise CommandError(f"can't write {file}: there is no folder {path.parent}")
     backup = backup_client(deployment.kube, deployment.namespace)
     steps = Steps(["file made", "file copied"])
-    digest = hashlib.sha256()
+    # On a terminal, the steps replace `sys.stdout` while they are shown.
+    output = nullcontext(sys.stdout.buffer) if is_piped else _replacing(path)
+    digest, size = hashlib.sha256(), 0
     with steps.shown():
         with steps.step("file made"):
             exported = commands.export(backup, snapshot)
-        with steps.step("file copied") as report, files.atomic_writer(file) as sink:
+        with steps.step("file copied") as report, output as sink:
             for piece in commands.read_export(backup, exported):
                 digest.update(piece)
-                sink.write(piece)
-                report(f"{sink.tell() >> 20} of {exported['size'] >> 20} MiB")
+                size += sink.write(piece)
+                report(f"{size >> 20} of {exported['size'] >> 20} MiB")
             if digest.hexdigest() != exported["sha256"]:
                 raise CommandError(f"the copy is damaged: its sha256 is {digest.hexdigest()}, not {exported['sha256']}")
     print(
         f"{file}: {exported['size']} bytes, {commands.describe_count(exported)}, made from {exported['source']}\n"
         f"sha256 {exported['sha256']}\n"
-        f"To go back to it: {deployment.command('restore', deployment.option('file', file))}"
+        f"To go back to it: {deployment.command('restore', '--file', '-' if is_piped else file)}",
+        file=sys.stderr if is_piped else sys.stdout,
     )
+
+
+@contextmanager
+def _replacing(path: Path) -> Iterator[BinaryIO]:
+    """Yield a file that replaces this one when the block ends. The same people can read it."""
+    old = path.stat() if path.is_file() else None
+    with files.atomic_writer(path, 0o600 if old else 0o666) as sink:
+        if old:
+            with suppress(PermissionError):  # only root may keep another user's file theirs
+                os.fchown(sink.fileno(), old.st_uid, old.st_gid)
+            os.fchmod(sink.fileno(), old.st_mode)
+        yield sink

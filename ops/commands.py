@@ -1,66 +1,32 @@
-"""The `make` targets that operate a deployment. They choose it by its stack, and call the code of `ha-counter`."""
+"""Run a command of `ha-counter` for the deployment of a stack, as the `make` targets do."""
 
 import argparse
 import contextlib
 import sys
-from pathlib import Path
 
-from cli import move_member, replace_member, snapshots, status
-from cli.restore import BACK, CONTINUE, LATEST, Choice, restore
+from cli.__main__ import main as ha_counter
 from local.cluster import cluster
 from ops.target import add_arguments, target_of
 from tools.arguments import Parser
 
 
 def main() -> int:
-    parser = Parser(prog="python -m ops.commands", description=__doc__, epilog="`make help` explains them.")
-    subparsers = parser.add_subparsers(dest="command", required=True)
-    names = ("status", "take", "list", "export", "restore", "replace-member", "move-member")
-    parsers = {name: subparsers.add_parser(name) for name in names}
-    for command in parsers.values():
-        add_arguments(command)
-    for name in ("export", "restore", "replace-member", "move-member"):
-        parsers[name].add_argument("--yes", action="store_true")
-    for name in ("replace-member", "move-member"):
-        parsers[name].add_argument("--member", type=int, required=True, metavar="N")
-    parsers["list"].add_argument("--format", choices=["table", "json"], default="table")
-    parsers["export"].add_argument("--file", type=Path, required=True)
-    parsers["export"].add_argument("--snapshot", default=LATEST, metavar="NAME")
-    source = parsers["restore"].add_mutually_exclusive_group()
-    source.add_argument("--snapshot", default="", metavar="NAME")
-    source.add_argument("--file", type=_existing_file)
-    source.add_argument("--empty", action="store_true")
-    parsers["restore"].add_argument("--count", choices=[BACK, CONTINUE])
-    return parser.run(_run)
+    parser = Parser(prog="python -m ops.commands", description=__doc__)
+    add_arguments(parser)
+    parser.add_argument("command", help="such as status")
+    parser.add_argument("words", nargs=argparse.REMAINDER, help="its options and arguments")
+    return parser.run(lambda arguments: run(arguments, arguments.command, arguments.words))
 
 
-def _existing_file(path: str) -> Path:
-    if not Path(path).is_file():
-        raise argparse.ArgumentTypeError(f"there is no file {path}")
-    return Path(path)
-
-
-def _run(arguments: argparse.Namespace) -> int:
-    target = target_of(arguments, deletes=arguments.command in ("restore", "replace-member", "move-member"))
-    match arguments.command:
-        case "status":
-            return status.print_status(target)
-        case "take":
-            snapshots.take(target)
-        case "list":
-            snapshots.print_list(target, arguments.format)
-        case "export":
-            snapshots.export(target, arguments.snapshot, arguments.file, arguments.yes)
-        case "restore":
-            choice = Choice(arguments.snapshot, arguments.file, arguments.empty, arguments.count)
-            # One command at a time changes a deployment.
-            with cluster.lock(target.layout.name) if target.layout else contextlib.nullcontext():
-                restore(target, choice, arguments.yes)
-        case "replace-member":
-            replace_member.replace(target, arguments.member, arguments.yes)
-        case "move-member":
-            move_member.move(target, arguments.member, arguments.yes)
-    return 0
+def run(where: argparse.Namespace, command: str, words: list[str]) -> None:
+    """Run the command, and exit with its code. `where` has the options that choose a stack and its cluster."""
+    target = target_of(where, deletes=command in ("restore", "replace-member", "move-member"))
+    deployment = target.deployment
+    flags = [f"--context={deployment.kube.context.name}", f"--namespace={deployment.namespace}"]
+    flags += [f"--kubeconfig={deployment.kubeconfig}"] if deployment.kubeconfig else []
+    # One command at a time changes a deployment.
+    with cluster.lock(target.layout.name) if target.layout and command == "restore" else contextlib.nullcontext():
+        ha_counter([*flags, command, *words], prog_name="ha-counter")
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@ import re
 import shutil
 from pathlib import Path
 
-from ha_counter.kubeconfig import kubeconfig_entries
+from ha_counter.kubeconfig import contexts_of
 from ops.stack_config import PROJECT_FOLDER
 from tools import locks
 from tools.commands import run, run_interactive
@@ -41,11 +41,11 @@ def up(context: str, kubeconfig: str) -> None:
             run(["docker", "start", *run(["kind", "get", "nodes", "--name", name]).split()])
         else:
             _create(options)
-        if context not in kubeconfig_entries(kubeconfig, "context"):
+        if context not in contexts_of(kubeconfig):
             run(["kind", "export", "kubeconfig", *options])
     print(f"Waiting for the API server of the kind cluster {name} ...", flush=True)
     # An API server that has just started refuses every login until it has loaded its permissions.
-    wait_for(f"the API server of the kind cluster {name} answers", lambda: Kube(context, kubeconfig))
+    wait_for(f"the API server of the kind cluster {name} answers", lambda: Kube(context, kubeconfig).kinds("v1"))
 
 
 def _create(options: list[str]) -> None:

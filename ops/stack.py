@@ -114,6 +114,7 @@ def down(arguments: argparse.Namespace) -> None:
             "etcd does not answer. This deletes the replicas, which remember the count. If etcd's data turn out to be "
             "lost, the newest increments are lost, too. Repair etcd first: `make status` says what is wrong.",
             arguments.yes,
+            "YES=1",
         )
     target.engine(arguments.engine).down()
     if target.layout is not None:
@@ -183,14 +184,18 @@ def _destroy_local_cluster(arguments: argparse.Namespace, target: Target, layout
 
 def _confirm_deletion(consequence: str, target: Target, *, is_running: bool, yes: bool) -> None:
     """Print what is deleted, with the counters. Ask the user, unless `yes`. Raises CommandError if the answer is no."""
-    counters = losses.describe_current(target) if is_running else "The cluster is stopped, so the totals can't be read."
+    counters = (
+        losses.describe_current(target.deployment)
+        if is_running
+        else "The cluster is stopped, so the totals can't be read."
+    )
     lines = [consequence, counters]
     if target.config["offsiteUrl"]:
         lines += [_bucket_stays(target), _describe_copy(target) if is_running else _UNKNOWN_COPY]
     text = "\n".join(lines)
     if yes:
         print(text, flush=True)
-    confirm(text, yes)
+    confirm(text, yes, "YES=1")
 
 
 def _other_namespaces(layout: Layout, target: Target) -> list[str]:

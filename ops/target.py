@@ -9,6 +9,7 @@ from pathlib import Path
 
 from docker.context import ContextAPI
 
+from cli.deployment import Deployment
 from local.layout import DEFAULT_NAME, Layout, existing_layout, find_layout
 from local.machine import daemons
 from ops import pulumi_cli, stack_config
@@ -19,10 +20,13 @@ from ops.stack_config import StackConfig
 from tools.errors import CommandError
 from tools.kube.kube import Kube
 
+# The context in Pulumi.kind.yaml.
+_OWN_KIND = f"{KIND_PREFIX}ha-counter"
+
 
 @dataclass(frozen=True)
 class Target:
-    """A stack in a cluster, which is the `Deployment` for the commands of `cli/`.
+    """A stack in a cluster.
 
     `layout` is a local cluster's, or None if `config` has another cluster's context.
     """
@@ -36,30 +40,34 @@ class Target:
 
     @cached_property
     def kube(self) -> Kube:
+        """A client of the cluster. Raises CommandError if the cluster does not answer."""
         if self.layout is not None:
             daemons.require_running(self.layout)
-        return Kube(self.config["context"], self.config["kubeconfig"])
+        context = self.config["context"]
+        try:
+            kube = Kube(context, self.config["kubeconfig"])
+            kube.kinds("v1")
+        except CommandError as error:
+            if self.layout or not context.startswith(KIND_PREFIX):
+                raise
+            command = (
+                "`make up STACK=kind`"
+                if context == _OWN_KIND
+                else f"`make up` with a stack whose `context` is {context}"
+            )
+            raise CommandError(f"{error}\nIf the cluster is missing or stopped, {command} starts it.") from error
+        return kube
+
+    @property
+    def deployment(self) -> Deployment:
+        """The deployment, for the code of `ha-counter`."""
+        file = self.layout.kubeconfig if self.layout else self.config["kubeconfig"]
+        return Deployment(self.kube, self.namespace, str(Path(file).expanduser()) if file else "")
 
     def in_namespace(self, namespace: str) -> "Target":
         """Return the same cluster and stack, but with another namespace."""
         values = {**self.config.values, f"{stack_config.PROJECT}:namespace": namespace}
         return Target(replace(self.config, values=values), self.layout)
-
-    @property
-    def location(self) -> str:
-        return f"context {self.config['context']}"
-
-    def option(self, name: str, value: object = "") -> str:
-        """Return the variable of `make` for an option of `ha-counter`."""
-        return {"member": f"N={value}", "yes": "YES=1", "empty": "EMPTY=yes"}.get(name, f"{name.upper()}={value}")
-
-    def command(self, *words: str) -> str:
-        """Return a `make` command. Only the values of its variables are quoted, as people type them."""
-        parts = (word.partition("=") for word in words)
-        return " ".join(["make", *(f"{name}={shlex.quote(value)}" if sign else name for name, sign, value in parts)])
-
-    def up_command(self) -> str:
-        return self.complete_command("up")
 
     def complete_command(self, *words: str) -> str:
         """Return the complete `make` command for this stack and cluster, for people to type."""
@@ -124,7 +132,7 @@ def _reject_ambiguous_cluster(stack: str, context: str) -> None:
 
     Without CONTEXT and CLUSTER, previous versions always chose the local cluster.
     """
-    if (stack, context) != ("kind", f"{KIND_PREFIX}ha-counter") and find_layout(DEFAULT_NAME):
+    if (stack, context) != ("kind", _OWN_KIND) and find_layout(DEFAULT_NAME):
         raise CommandError(
             f"Two clusters may be meant: Pulumi.{stack}.yaml names {context}, and there is a local cluster "
             f"{DEFAULT_NAME}. Nothing was deleted. Repeat the command with CONTEXT={context} or CLUSTER={DEFAULT_NAME}"

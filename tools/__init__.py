@@ -7,10 +7,10 @@ the advice in errors, nothing here depends on what is deployed.
 import sys
 from pathlib import Path
 
-from tools import errors
-
 # Commands also import code of app/, which calls its programs, and of infra/, which checks a config.
 sys.path += [str(Path(__file__).parents[1] / folder) for folder in ("app", "infra")]
+
+from tools import errors
 
 # Set here because all commands import this first. Their other imports take a second, and Ctrl-C may come meanwhile.
 sys.excepthook = errors.print_uncaught

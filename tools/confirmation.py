@@ -2,11 +2,12 @@
 
 import sys
 from collections.abc import Sequence
+from contextlib import redirect_stdout
 
 from tools.errors import CommandError
 
 
-def confirm(consequence: str, yes: bool, yes_option: str = "YES=1") -> None:
+def confirm(consequence: str, yes: bool, yes_option: str = "--yes") -> None:
     """Ask the user to agree, unless `yes`. Raises CommandError if the answer is no, or if there is no terminal."""
     if not yes:
         prompt(consequence, "Go on? [y/N]", ("y", "yes"), f"To say yes without being asked: {yes_option}")
@@ -20,11 +21,12 @@ def prompt(consequences: str, question: str, answers: Sequence[str], hint: str) 
     consequences += "\n" if "\n" in consequences else " "
     if not sys.stdin.isatty():
         raise CommandError(f"{consequences}{hint}")
-    try:
-        answer = input(f"{consequences}{question} ").strip().lower()
-    except EOFError:  # Ctrl-D, which leaves the cursor in the same line
-        print()
-        answer = ""
+    with redirect_stdout(sys.stderr):  # the output may go to a file
+        try:
+            answer = input(f"{consequences}{question} ").strip().lower()
+        except EOFError:  # Ctrl-D, which leaves the cursor in the same line
+            print()
+            answer = ""
     if answer not in answers:
         raise CommandError("nothing was changed")
     return answer

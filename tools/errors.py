@@ -9,21 +9,19 @@ from collections.abc import Callable
 from contextlib import suppress
 from types import TracebackType
 
+from ha_counter.errors import CommandError as CommandError
+
 _INTERRUPTED = "interrupted; the same command goes on from here"
 
 
-class CommandError(Exception):
-    """An error whose message explains to users what went wrong. It is printed without a traceback."""
-
-
 def print_uncaught(error_type: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
-    """Print an uncaught error as Python does, but only one line after Ctrl-C.
+    """Print an uncaught error as Python does, but only one line after Ctrl-C: the error's own text, if it has one.
 
     After that, another Ctrl-C ends whatever is still running.
     """
     if issubclass(error_type, KeyboardInterrupt):
         signal.signal(signal.SIGINT, signal.SIG_DFL)
-        print(_INTERRUPTED, file=sys.stderr)
+        print(str(error) or _INTERRUPTED, file=sys.stderr)
     else:
         sys.__excepthook__(error_type, error, trace)
 

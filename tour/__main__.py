@@ -54,6 +54,7 @@ def _run(arguments: argparse.Namespace) -> None:
     confirm(
         f"This deletes pods and a volume of {namespace} in context {context}. They come back, and the count stays.",
         arguments.yes,
+        "YES=1",
     )
     port = int(target.config["nodePort"])
     host = None if target.config["serviceType"] == "ClusterIP" else answering_address(kube, namespace, port)

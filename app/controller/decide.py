@@ -52,7 +52,7 @@ def _report_expiry(decision: Decision, facts: Facts) -> Decision:
         return decision
     message = f"certificates have expired, so no new connection reaches {pod_names(facts.expired)}"
     if not facts.expired <= facts.kubernetes.rollout.outdated:
-        message += ". Run `make up` or `pulumi up`, and restart no pod until then"
+        message += ". Run `pulumi up`, and restart no pod until then"
     is_well = decision.rule is Rule.ALL_WELL  # over connections that are still open
     return replace(
         decision,

@@ -10,7 +10,6 @@ from collections.abc import Callable
 from dataclasses import asdict, replace
 from typing import Any
 
-from cli.deployment import Deployment
 from controller.record import ManualRequest, Record, RecordError, Wish, parse_record
 from ha_counter.objects import members_config, record_object, stateful_set
 from tools.errors import CommandError
@@ -42,30 +41,27 @@ def require_member(kube: Kube, namespace: str, member: int) -> None:
     """Raise CommandError if the deployment has no member with this number."""
     size = member_count(kube, namespace)
     if not 0 <= member < size:
-        raise CommandError(f"N={member}: there is no such member; there are 0 to {size - 1}")
+        raise CommandError(f"there is no member {member}; there are 0 to {size - 1}")
 
 
 def _read_data(kube: Kube, config_map: Object) -> dict[str, str]:
     live = kube.get(config_map)
     if live is None:
         raise CommandError(
-            f"no counter is deployed in namespace {config_map['metadata']['namespace']}: run `make up` to deploy one"
+            f"no counter is deployed in namespace {config_map['metadata']['namespace']}: run `pulumi up` to deploy one"
         )
     return live.get("data") or {}
 
 
-def command_for(deployment: Deployment, request: ManualRequest) -> str:
+def command_for(request: ManualRequest) -> str:
     """Return the command that makes this manual request."""
-    match request.wish:
-        case Wish.CONTINUE:
-            return deployment.command("restore", deployment.option("snapshot", "latest"))
-        case Wish.SNAPSHOT:
-            return deployment.command("restore", deployment.option("snapshot", request.snapshot))
-        case Wish.EMPTY:
-            return deployment.command("restore", deployment.option("empty"))
-        case Wish.REPLACE:
-            return deployment.command("replace-member", deployment.option("member", request.member))
-    return f"a restore of what etcd-{request.member} has"
+    return {
+        Wish.CONTINUE: "ha-counter restore latest",
+        Wish.SNAPSHOT: f"ha-counter restore {request.snapshot}",
+        Wish.EMPTY: "ha-counter restore --empty",
+        Wish.REPLACE: f"ha-counter replace-member {request.member}",
+        Wish.MEMBER: f"a restore of what etcd-{request.member} has",
+    }[request.wish]
 
 
 def write_request(kube: Kube, namespace: str, request: ManualRequest) -> ManualRequest:

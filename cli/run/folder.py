@@ -43,7 +43,7 @@ def first_port(folder: Path, clients_port: int) -> int:
         files.write(file, str(first))
     first = int(file.read_text(encoding="utf-8"))
     if clients_port in range(first, first + PORT_COUNT):
-        raise CommandError(f"the members and replicas in {folder} use port {clients_port}: choose another `PORT=`")
+        raise CommandError(f"the members and replicas in {folder} use port {clients_port}: choose another --port")
     return first
 
 

@@ -42,14 +42,14 @@ CHECK_INTERVAL = 5.0
 
 PORT_TAKEN = (
     "can't listen on {}: another program or a local cluster (30000 to 32767) uses it, or it is reserved for "
-    "root (up to 1023). Choose another port: `ha-counter run --port ...` or `make run PORT=...`"
+    "root (up to 1023). Choose another port: `ha-counter run --port ...`"
 )
 
 
 def run(port_text: str, folder: Path) -> None:
     port = int(port_text) if port_text.strip().isdecimal() else 0
     if not 1 <= port <= 65535:
-        raise CommandError(f"PORT={port_text!r} is not a port: it must be a number from 1 to 65535")
+        raise CommandError(f"the port is {port_text!r}: it must be a number from 1 to 65535")
     first = first_port(folder, port)
     with ports_reserved(folder, first), _listen(port) as listener:
         require_room(folder)

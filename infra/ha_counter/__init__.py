@@ -4,8 +4,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from ha_counter.clients import ClientArgs
-    from ha_counter.settings import HaCounterArgs
+    from ha_counter.args import ClientArgs, HaCounterArgs
     from ha_counter.system import HaCounter
 
 __all__ = ["ClientArgs", "HaCounter", "HaCounterArgs"]
@@ -15,4 +14,4 @@ def __getattr__(name: str) -> object:
     """Import the classes only when they are used: it takes a second, and `cli/` needs only other modules."""
     if name not in __all__:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module("ha_counter.clients" if name == "ClientArgs" else "ha_counter.system"), name)
+    return getattr(import_module("ha_counter.system" if name == "HaCounter" else "ha_counter.args"), name)

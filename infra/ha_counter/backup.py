@@ -10,7 +10,7 @@ from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
 from ha_counter.endpoints import Endpoints
 from ha_counter.ownership import own_name
 from ha_counter.pods import env_from_cpu_limit, env_from_pod, http_probe, pod_template, tcp_probe
-from ha_counter.settings import HaCounterArgs, parse_quantity
+from ha_counter.settings import Settings, parse_quantity
 from ha_counter.shared import PORTS, SharedArgs, Workload, labels
 from ha_counter.workloads import (
     AWAIT_ROLLOUT,
@@ -97,7 +97,7 @@ def _make_access_keys(shared: SharedArgs, parent: pulumi.Resource) -> core.Secre
     )
 
 
-def _bucket_variables(settings: HaCounterArgs, access_keys: core.Secret) -> dict[str, str | core.EnvVarSourceArgs]:
+def _bucket_variables(settings: Settings, access_keys: core.Secret) -> dict[str, str | core.EnvVarSourceArgs]:
     def from_secret(key: str) -> core.EnvVarSourceArgs:
         return core.EnvVarSourceArgs(secret_key_ref=core.SecretKeySelectorArgs(name=access_keys.metadata.name, key=key))
 

@@ -10,7 +10,7 @@ from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from ha_counter.endpoints import MEMBER_NAMES
-from ha_counter.settings import HaCounterArgs, needed_images
+from ha_counter.settings import Settings, needed_images
 from ha_counter.shared import Workload, labels
 
 # The etcd user that each certificate identifies. `root` may do everything, so people in a member's pod may, too.
@@ -41,7 +41,7 @@ class Certificates(pulumi.ComponentResource):
         secret_names: The Secrets' names, by workload.
     """
 
-    def __init__(self, settings: HaCounterArgs, namespace: pulumi.Input[str], opts: pulumi.ResourceOptions) -> None:
+    def __init__(self, settings: Settings, namespace: pulumi.Input[str], opts: pulumi.ResourceOptions) -> None:
         super().__init__("ha-counter:index:Certificates", "certificates", None, opts)
         # The first authority signs certificates, and pods trust all of them.
         numbers = settings["etcd_authorities"].split(",")
@@ -125,7 +125,7 @@ def check_authority_change(change: pulumi.ResourceHookArgs) -> None:
     if before[0] not in after or after[0] not in before:
         raise ValueError(
             f"etcdAuthorities is {','.join(after)!r}, but was {','.join(before)!r}: pods would not trust each other; "
-            "set it back, and let `make rotate` change it"
+            "set it back, and change it in the three steps of docs/security.md#certificates"
         )
 
 

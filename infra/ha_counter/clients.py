@@ -7,7 +7,7 @@ import hashlib
 import json
 import re
 from collections.abc import Iterator
-from typing import Any, Required, TypedDict
+from typing import Any, TypedDict
 
 # The default. It is not "", because that is what Pulumi makes of a `clients:` whose last client was removed.
 EVERYBODY = "everybody"
@@ -20,15 +20,15 @@ _HASH = re.compile("sha256:[0-9a-f]{64}")
 _HASHES_OF_NOTHING = {f"sha256:{hashlib.sha256(nothing).hexdigest()}" for nothing in (b"", b"\n")}
 
 
-class ClientArgs(TypedDict, total=False):
-    """A client: the hashes of its tokens, and the patterns of the counters that it may count, or only read."""
+class Client(TypedDict):
+    """A client as `ClientArgs` describes it, but with all fields, and without Outputs."""
 
-    tokens: Required[list[str]]
+    tokens: list[str]
     count: list[str]
     read: list[str]
 
 
-def parse_clients(text: str) -> dict[str, ClientArgs]:
+def parse_clients(text: str) -> dict[str, Client]:
     """Return the clients by name, or none if no token is needed. The text must have no `client_problems`."""
     entries = {} if text == EVERYBODY else json.loads(text)
     return {
@@ -79,7 +79,7 @@ def _token_problems(name: str, hashes: list[str], owners: dict[str, str]) -> Ite
 
 
 def _right_problems(name: str, entry: dict[str, Any]) -> Iterator[str]:
-    if entry.keys() - ClientArgs.__annotations__:
+    if entry.keys() - Client.__annotations__:
         # A token or its hash becomes a key if it lacks the `- ` before it, and so the keys are not quoted.
         yield f"clients.{name} has an unknown key: it may have only `tokens`, `count` and `read`"
     elif not _items(entry, "count") and not _items(entry, "read"):

@@ -10,9 +10,10 @@ from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from ha_counter.checks.inspection import OWN_NAMESPACE, Inspection
-from ha_counter.objects import Object
+from ha_counter.kube import Object
+from ha_counter.kubeconfig import is_content
 from ha_counter.outputs import resolved
-from ha_counter.settings import HaCounterArgs, as_text, config_key, volume_size_problems
+from ha_counter.settings import Settings, as_text, config_key, volume_size_problems
 
 # The settings that can't change while a stack is deployed, each with the reason.
 _FIXED = {
@@ -28,7 +29,7 @@ _FIXED = {
 # The ways to other values that keep the count: for the members' volumes, and for all other settings.
 _MEMBER_VOLUME_KEYS = {"etcdStorage", "etcdStorageClass"}
 _REPLACE_MEMBERS = (
-    "run `pulumi destroy` or `make down`, which keep the volumes, deploy again, and run `ha-counter replace-member N` "
+    "run `pulumi destroy`, which keeps the volumes, deploy again, and run `ha-counter replace-member N` "
     "for each member (docs/operations.md#other-volumes-for-the-members)"
 )
 _MOVE_COUNT = (
@@ -38,7 +39,7 @@ _MOVE_COUNT = (
 
 
 def verified_context(
-    settings: HaCounterArgs, inspection: pulumi.Output[Inspection], parent: pulumi.Resource | None
+    settings: Settings, inspection: pulumi.Output[Inspection], parent: pulumi.Resource | None
 ) -> pulumi.Output[str]:
     """Return the kubeconfig's context to deploy to, once it is certain that no fixed setting has changed.
 
@@ -111,7 +112,7 @@ def _context_if_unchanged(texts: Mapping[str, str], inspection: Inspection, *sta
 
 
 def make_provider(
-    name: str, settings: HaCounterArgs, context: pulumi.Input[str], parent: pulumi.Resource | None, *, adopts: bool
+    name: str, settings: Settings, context: pulumi.Input[str], parent: pulumi.Resource | None, *, adopts: bool
 ) -> Provider:
     """Declare a provider, which makes objects in the cluster. With `adopts`, it takes over objects that exist."""
     kubeconfig = cast(pulumi.Input[str], resolved(settings, _provider_kubeconfig))
@@ -133,10 +134,8 @@ def make_provider(
     )
 
 
-def _provider_kubeconfig(settings: HaCounterArgs) -> pulumi.Input[str]:
+def _provider_kubeconfig(settings: Settings) -> pulumi.Input[str]:
     """Return the kubeconfig, as a secret if it is the file's content, which has credentials."""
-    from ha_counter.kubeconfig import is_content  # only here: it takes a second
-
     kubeconfig = settings["kubeconfig"]
     return pulumi.Output.secret(kubeconfig) if is_content(kubeconfig) else kubeconfig
 

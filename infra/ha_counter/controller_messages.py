@@ -5,16 +5,17 @@ from contextlib import suppress
 
 import pulumi
 
-from ha_counter.objects import ClusterError
+from ha_counter.errors import CommandError
+from ha_counter.kube import Cluster
 from ha_counter.outputs import cluster_address
-from ha_counter.settings import HaCounterArgs
+from ha_counter.settings import Settings
 from ha_counter.shared import PORTS, Workload
 
 # Seconds between two questions to the controller. Members that wait for nothing are ready sooner.
 _INTERVAL = 20.0
 
 
-async def warn_until_deployed(members: pulumi.Resource, settings: HaCounterArgs, namespace: str) -> None:
+async def warn_until_deployed(members: pulumi.Resource, settings: Settings, namespace: str) -> None:
     """Warn with each new urgent message of the controller, until Pulumi is done with the members' StatefulSet."""
     address = await cluster_address(settings)
     if address is None or pulumi.runtime.is_dry_run():
@@ -30,11 +31,10 @@ async def warn_until_deployed(members: pulumi.Resource, settings: HaCounterArgs,
 
 def _urgent_message(kubeconfig: str, context: str, namespace: str) -> str:
     """Return the controller's message, or "" if it is not urgent, or if the controller can't be asked."""
-    from ha_counter.kubeconfig import ClusterReader  # only here: it takes a second
-
-    with suppress(ClusterError):
+    with suppress(CommandError):
         port = PORTS[Workload.CONTROLLER]["metrics"]
-        status = ClusterReader(kubeconfig, context).get_from_service(namespace, Workload.CONTROLLER, port, "/status")
+        path = f"/api/v1/namespaces/{namespace}/services/{Workload.CONTROLLER}:{port}/proxy/status"
+        status = Cluster(context, kubeconfig).find(path, "the controller")
         if status and status["urgent"]:
             return str(status["says"])
     return ""

@@ -9,7 +9,7 @@ from ha_counter.backup import Backup
 from ha_counter.controller import Controller
 from ha_counter.endpoints import MEMBER_NAMES
 from ha_counter.pods import TLS_FOLDER, env_from_cpu_limit, env_from_pod, http_probe, pod_template
-from ha_counter.settings import HaCounterArgs, parse_quantity
+from ha_counter.settings import Settings, parse_quantity
 from ha_counter.shared import PORTS, SharedArgs, Workload, labels
 from ha_counter.spread import spread_members
 from ha_counter.update_strategy import migration_hooks
@@ -145,7 +145,7 @@ def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> 
     )
 
 
-def quota(settings: HaCounterArgs) -> int:
+def quota(settings: Settings) -> int:
     """Return etcd's quota in bytes. With a larger database, etcd accepts no writes.
 
     The quota is a quarter of the volume, because the Raft log, a Raft snapshot and, during defragmentation, a second
@@ -154,7 +154,7 @@ def quota(settings: HaCounterArgs) -> int:
     return int(min(parse_quantity(settings["etcd_storage"]) / 4, parse_quantity("8Gi")))
 
 
-def database_room(settings: HaCounterArgs) -> int:
+def database_room(settings: Settings) -> int:
     """Return how many bytes of the database may be in use before increments with a new key, or of a new counter, are
     rejected.
 

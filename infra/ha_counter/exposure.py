@@ -5,16 +5,16 @@ from collections.abc import Iterator
 import pulumi
 
 from ha_counter.bucket import REHEARSAL_NOTICE
-from ha_counter.settings import HaCounterArgs
+from ha_counter.settings import Settings
 
 
-def warn_about_exposure(settings: HaCounterArgs) -> None:
+def warn_about_exposure(settings: Settings) -> None:
     # All settings are read first, because `resolved` may call this again.
     for warning in [*exposure_warnings(settings), *([REHEARSAL_NOTICE] if settings["offsite_read_only"] else [])]:
         pulumi.log.warn(warning)
 
 
-def exposure_warnings(settings: HaCounterArgs) -> Iterator[str]:
+def exposure_warnings(settings: Settings) -> Iterator[str]:
     """Yield a sentence for each way to the count that needs no token, unless it is what the user has asked for."""
     if not settings["clients"]:
         if settings["service_type"] == "LoadBalancer":

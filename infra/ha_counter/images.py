@@ -15,9 +15,10 @@ import pulumi_docker as docker
 from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
+from ha_counter.kubeconfig import contexts_of
 from ha_counter.outputs import cluster_address, resolved
 from ha_counter.platform import detect_platform, node_selector
-from ha_counter.settings import HaCounterArgs, needed_images
+from ha_counter.settings import Settings, needed_images
 from ha_counter.shared import labels
 from ha_counter.source import SOURCE
 
@@ -35,7 +36,7 @@ class Images(pulumi.ComponentResource):
         node_selector: Labels of the nodes that the images are for.
     """
 
-    def __init__(self, settings: HaCounterArgs, cluster: pulumi.Input[str], opts: pulumi.ResourceOptions) -> None:
+    def __init__(self, settings: Settings, cluster: pulumi.Input[str], opts: pulumi.ResourceOptions) -> None:
         """`cluster` is a value that changes when the cluster is replaced by a new one."""
         super().__init__("ha-counter:index:Images", "images", None, opts)
         self._settings = settings
@@ -154,9 +155,7 @@ def loader_command(context: str, kubeconfig: str) -> list[str]:
 
     Raises RuntimeError if no command is known for the cluster.
     """
-    from ha_counter.kubeconfig import kubeconfig_entries  # only here: it takes a second
-
-    entry = kubeconfig_entries(kubeconfig, "context").get(context, {})
+    entry = contexts_of(kubeconfig).get(context, {})
     # The tool that made the cluster also named it, but people may rename the context.
     cluster = str(entry.get("cluster", context))
     if any(each["extension"].get("provider") == "minikube.sigs.k8s.io" for each in entry.get("extensions") or ()):
@@ -175,7 +174,7 @@ def loader_command(context: str, kubeconfig: str) -> list[str]:
 
 
 def make_pull_secrets(
-    name: str, settings: HaCounterArgs, namespace: pulumi.Input[str], opts: pulumi.ResourceOptions
+    name: str, settings: Settings, namespace: pulumi.Input[str], opts: pulumi.ResourceOptions
 ) -> list[pulumi.Output[str]]:
     """Declare a Secret for pulling images, and return its name in a list. If the registry needs no login, return an
     empty list.
@@ -198,7 +197,7 @@ def _server_of(registry: str) -> str:
     return registry.partition("/")[0]
 
 
-def _docker_config(settings: HaCounterArgs) -> str:
+def _docker_config(settings: Settings) -> str:
     user, password = settings["registry_user"], settings["registry_password"]
     account = {"username": user, "password": password, "auth": _base64(f"{user}:{password}")}
     return _base64(json.dumps({"auths": {_server_of(settings["registry"]): account}}))

@@ -1,26 +1,51 @@
-"""The user's kubeconfig, and a client for the clusters in it. Importing this module takes a second.
+"""The user's kubeconfig, read as kubectl reads it. Kubernetes' Python client has other rules.
 
-The parameter `kubeconfig` is a path, a file's content, or "" for the file that kubectl would use.
+The parameter `kubeconfig` is a path, a file's content, or "" for the files that kubectl would use. All functions raise
+CommandError. Source: tools/clientcmd/loader.go and client_config.go in Kubernetes' client-go.
 """
 
-import json
 import os
-import ssl
-from http import HTTPStatus
-from typing import Any, Literal
-from urllib.parse import urlencode
-from urllib.request import getproxies
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, NamedTuple
 
 import yaml
-from kubernetes.client import ApiClient, Configuration
-from kubernetes.client.exceptions import ApiException
-from kubernetes.config import kube_config
-from urllib3.exceptions import HTTPError
 
-from ha_counter.objects import ClusterError, Object
+from ha_counter.errors import CommandError
 
-CONNECT_TIMEOUT = 5.0  # seconds
-ANSWER_TIMEOUT = 30.0  # webhooks may take ten of them
+Fields = dict[str, Any]
+
+SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+
+# The fields whose paths are relative to their file.
+_PATH_FIELDS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
+
+
+@dataclass(frozen=True)
+class Context:
+    """A context with the fields of its cluster and its user. Its name is "" if it stands for a pod's service account.
+
+    `save_user` writes the user's file again, after a login has renewed the tokens of its `auth-provider`.
+    """
+
+    name: str
+    namespace: str
+    cluster: Fields
+    user: Fields
+    save_user: Callable[[], None] | None = None
+
+    def __str__(self) -> str:
+        return f"context {self.name}" if self.name else "this pod's cluster"
+
+
+class _File(NamedTuple):
+    path: Path | None  # None if the content was given
+    content: Fields
+
+    def save(self) -> None:
+        if self.path:
+            self.path.write_text(yaml.safe_dump(self.content), encoding="utf-8")
 
 
 def is_content(kubeconfig: str) -> bool:
@@ -28,102 +53,81 @@ def is_content(kubeconfig: str) -> bool:
     return "\n" in kubeconfig or kubeconfig.startswith("{")
 
 
-def current_context(kubeconfig: str) -> str:
-    """Return the name of a file's current context. Raises various exceptions if it has none."""
-    _, current = kube_config.list_kube_config_contexts(_path(kubeconfig))
-    return str(current["name"])
+def contexts_of(kubeconfig: str) -> dict[str, Fields]:
+    """Return the kubeconfig's contexts by their names. Without such a file, there are none."""
+    return {name: fields for name, (fields, _) in _entries(_read(kubeconfig), "context").items()}
 
 
-def kubeconfig_entries(kubeconfig: str, kind: Literal["context", "user"]) -> dict[str, Any]:
-    """Return the kubeconfig's contexts or users, by their names. Without such a file, there are none."""
+def find_context(kubeconfig: str, name: str) -> Context:
+    """Return the context with this name, or the current one for ""."""
+    files = _read(kubeconfig)
+    source = "the kubeconfig" if is_content(kubeconfig) else kubeconfig or os.getenv("KUBECONFIG") or "~/.kube/config"
+    contexts = _entries(files, "context")
+    if not (kubeconfig or os.getenv("KUBECONFIG") or name or contexts) and (in_pod := _service_account()):
+        return in_pod
+    if not files:
+        raise CommandError(f"there is no kubeconfig {source}")
+    name = name or next((str(current) for file in files if (current := file.content.get("current-context"))), "")
+    if name not in contexts:
+        problem = f"no context {name!r}" if name else "no current context"
+        raise CommandError(f"{source} has {problem}. Its contexts are: {', '.join(contexts) or 'none'}")
+    context, _ = contexts[name]
+    cluster, _ = _entries(files, "cluster").get(str(context.get("cluster")), ({}, None))
+    user, user_file = _entries(files, "user").get(str(context.get("user")), ({}, None))
+    if "server" not in cluster:
+        raise CommandError(f"{source} has no server for the cluster {context.get('cluster')!r} of context {name}")
+    return Context(name, str(context.get("namespace", "")), cluster, user, user_file.save if user_file else None)
+
+
+def _read(kubeconfig: str) -> list[_File]:
+    """Return the files that exist. Of all values in them, the first one counts."""
     if is_content(kubeconfig):
-        return {each["name"]: each[kind] for each in _parse(kubeconfig).get(f"{kind}s") or ()}
-    merged = kube_config.KubeConfigMerger(_path(kubeconfig)).config
-    return {each.value["name"]: each.value[kind] for each in merged.value[f"{kind}s"]} if merged else {}
-
-
-class KubeconfigClient(ApiClient):
-    """A client of Kubernetes whose requests time out, because its connection may be dead, as after this machine was
-    asleep.
-    """
-
-    def __init__(self, kubeconfig: str, context: str | None) -> None:
-        """`context` is None for the current one. Raises various exceptions if the kubeconfig can't be used."""
-        configuration = Configuration()
-        if is_content(kubeconfig):
-            kube_config.load_kube_config_from_dict(_parse(kubeconfig), context, configuration)
-        else:
-            kube_config.load_kube_config(_path(kubeconfig), context, configuration)
-        # Proxies are used as kubectl uses them. One from the environment is not used for this machine, where clusters
-        # of kind and minikube are. One that the kubeconfig names is for every host.
-        is_for_every_host = configuration.proxy not in getproxies().values()
-        configuration.no_proxy = "-" if is_for_every_host else f"{configuration.no_proxy or ''},localhost,127.0.0.1"
-        super().__init__(configuration)
-        if configuration.verify_ssl:
-            # app/controller/kubernetes_api.py explains this.
-            ssl_context = ssl.create_default_context(cafile=configuration.ssl_ca_cert)
-            ssl_context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-            self.rest_client.pool_manager.connection_pool_kw["ssl_context"] = ssl_context
-
-    def call_api(self, *args: Any, **options: Any) -> Any:  # noqa: ANN401 - what ApiClient takes and returns
-        return super().call_api(*args, **{**options, "_request_timeout": (CONNECT_TIMEOUT, ANSWER_TIMEOUT)})
-
-
-class ClusterReader:
-    """The program's read access to a cluster. Its methods raise ClusterError.
-
-    Pulumi's provider can't do this: it lists nothing, and it fails if an object is missing.
-    """
-
-    def __init__(self, kubeconfig: str, context: str) -> None:
-        """`context` is "" for the current one."""
-        try:
-            self._client = KubeconfigClient(kubeconfig, context or None)
-        except Exception as error:
-            raise ClusterError(str(error)) from error
-
-    def get(self, wanted: Object) -> Object | None:
-        metadata = wanted["metadata"]
-        collection = _collection(wanted["apiVersion"], wanted["kind"], metadata.get("namespace"))
-        return self._read(f"{collection}/{metadata['name']}")
-
-    def list(self, api_version: str, kind: str, namespace: str | None = None, selector: str = "") -> list[Object]:
-        query = f"?{urlencode({'labelSelector': selector})}" if selector else ""
-        listed = self._read(_collection(api_version, kind, namespace) + query)
-        return [*listed["items"]] if listed else []
-
-    def get_from_service(self, namespace: str, service: str, port: int, path: str) -> Object | None:
-        """Return a Service's JSON answer to a GET request, which the API server passes on, or None if there is none."""
-        return self._read(f"{_collection('v1', 'Service', namespace)}/{service}:{port}/proxy{path}")
-
-    def _read(self, path: str) -> Object | None:
-        try:
-            request = self._client.param_serialize("GET", path, auth_settings=["BearerToken"])
-            response = self._client.call_api(*request)
-            content = response.read()
-        except (ApiException, HTTPError) as error:
-            raise ClusterError(str(getattr(error, "reason", error))) from error
-        if response.status == HTTPStatus.NOT_FOUND:
-            return None
-        if response.status != HTTPStatus.OK:
-            raise ClusterError(f"{path.partition('?')[0]}: {response.status} {response.reason}")
-        return dict(json.loads(content))
-
-
-def _collection(api_version: str, kind: str, namespace: str | None) -> str:
-    """Return the path of the objects of a kind."""
-    group = f"/apis/{api_version}" if "/" in api_version else f"/api/{api_version}"
-    plural = kind.lower() + ("es" if kind.endswith("s") else "s")
-    return f"{group}/namespaces/{namespace}/{plural}" if namespace else f"{group}/{plural}"
-
-
-def _parse(content: str) -> dict[str, Any]:
-    """Read a kubeconfig's content. Raises ValueError, which quotes none of it."""
+        return [_File(None, _parse(kubeconfig, "the kubeconfig's content"))]
+    if not kubeconfig and (variable := os.getenv("KUBECONFIG")):
+        paths = [Path(each) for each in variable.split(os.pathsep) if each]
+    else:
+        paths = [Path(kubeconfig or "~/.kube/config").expanduser()]
     try:
-        return dict(yaml.safe_load(content))
+        return [_File(path, _parse(path.read_bytes(), f"the kubeconfig {path}")) for path in paths if path.exists()]
+    except OSError as error:
+        raise CommandError(f"the kubeconfig {error.filename} can't be read: {error.strerror}") from error
+
+
+def _parse(content: str | bytes, title: str) -> Fields:
+    """Return a file's fields. The error quotes nothing, because the file has credentials."""
+    try:
+        return dict(yaml.safe_load(content) or {})
     except (yaml.YAMLError, TypeError, ValueError):
-        raise ValueError("the kubeconfig's content is not a map in YAML or JSON") from None
+        raise CommandError(f"{title} is not a map in YAML or JSON") from None
 
 
-def _path(kubeconfig: str) -> str:
-    return kubeconfig or os.environ.get("KUBECONFIG") or "~/.kube/config"
+def _entries(files: list[_File], kind: str) -> dict[str, tuple[Fields, _File]]:
+    """Return the fields of the contexts, clusters or users by name, each with its file. Empty fields are left out."""
+    entries: dict[str, tuple[Fields, _File]] = {}
+    for file in files:
+        try:
+            for entry in file.content.get(f"{kind}s") or ():
+                fields = {key: value for key, value in (entry.get(kind) or {}).items() if value}
+                entries.setdefault(str(entry["name"]), (_with_absolute_paths(fields, file.path), file))
+        except (AttributeError, KeyError, TypeError):
+            raise CommandError(f"the `{kind}s` of {file.path or 'the kubeconfig'} are not a list with names") from None
+    return entries
+
+
+def _with_absolute_paths(fields: Fields, file: Path | None) -> Fields:
+    folder = file.absolute().parent if file else Path.cwd()
+    fields = fields | {key: str(folder / fields[key]) for key in _PATH_FIELDS if key in fields}
+    if "/" in fields.get("exec", {}).get("command", ""):  # other commands are found on PATH
+        fields["exec"] = fields["exec"] | {"command": str(folder / fields["exec"]["command"])}
+    return fields
+
+
+def _service_account() -> Context | None:
+    """Return the context of the pod in which this runs, or None if it does not run in one."""
+    host, port = os.getenv("KUBERNETES_SERVICE_HOST"), os.getenv("KUBERNETES_SERVICE_PORT")
+    if not (host and port and (SERVICE_ACCOUNT / "token").exists()):
+        return None
+    server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
+    cluster = {"server": server, "certificate-authority": str(SERVICE_ACCOUNT / "ca.crt")}
+    namespace = (SERVICE_ACCOUNT / "namespace").read_text(encoding="utf-8").strip()
+    return Context("", namespace, cluster, {"tokenFile": str(SERVICE_ACCOUNT / "token")})

@@ -1,9 +1,8 @@
 """The live objects of a deployment, as the program's checks and the command `ha-counter` read them."""
 
 import re
-from typing import Any, Protocol
 
-Object = dict[str, Any]
+from ha_counter.kube import Cluster, Object
 
 # The label of all objects that the program makes, and of their pods.
 PART_OF = {"app.kubernetes.io/part-of": "ha-counter"}
@@ -13,20 +12,6 @@ _API_VERSIONS = {
     **dict.fromkeys(("Deployment", "StatefulSet"), "apps/v1"),
     **dict.fromkeys(("Role", "RoleBinding"), "rbac.authorization.k8s.io/v1"),
 }
-
-
-class Cluster(Protocol):
-    """Read access to a cluster."""
-
-    def get(self, wanted: Object) -> Object | None:
-        """Return the live object of the same kind and name, or None."""
-
-    def list(self, api_version: str, kind: str, namespace: str | None = None, selector: str = "") -> list[Object]:
-        """Return the objects of one kind."""
-
-
-class ClusterError(Exception):
-    """A cluster has not answered the program, or has refused a request. The text says why."""
 
 
 def named(kind: str, namespace: str, name: str) -> Object:

@@ -8,30 +8,28 @@ from typing import Any, TypeVar, cast
 
 import pulumi
 
-from ha_counter.settings import HaCounterArgs
+from ha_counter.settings import Settings
 
 _Result = TypeVar("_Result")
 
 
-def resolved(
-    settings: HaCounterArgs, compute: Callable[[HaCounterArgs], _Result]
-) -> "_Result | pulumi.Output[_Result]":
+def resolved(settings: Settings, compute: Callable[[Settings], _Result]) -> "_Result | pulumi.Output[_Result]":
     """Return what a function computes from plain settings. It must declare no resource, and may be called again.
 
     The result is an Output only if the function reads one. So it is unknown in a preview, or secret, only if a setting
     that it depends on is.
     """
     try:
-        return compute(cast(HaCounterArgs, _PlainSettings(settings)))
+        return compute(cast(Settings, _PlainSettings(settings)))
     except _UnresolvedError as unresolved:
         name, output = unresolved.args
     computed: pulumi.Output[_Result] = output.apply(
-        lambda value: resolved(cast(HaCounterArgs, {**settings, name: value}), compute)
+        lambda value: resolved(cast(Settings, {**settings, name: value}), compute)
     )
     return computed
 
 
-async def cluster_address(settings: HaCounterArgs) -> tuple[str, str] | None:
+async def cluster_address(settings: Settings) -> tuple[str, str] | None:
     """Return the kubeconfig and the context, for a hook. Returns None in a preview in which they are unknown."""
     values = await pulumi.Output.all(settings["kubeconfig"], settings["context"]).future()
     return (values[0], values[1]) if values else None

@@ -5,7 +5,8 @@ The states of stacks can't tell: each stack adopts the namespace and the record,
 
 import pulumi
 
-from ha_counter.objects import Cluster, is_part_of_counter, named, record_object, stateful_set
+from ha_counter.kube import Cluster
+from ha_counter.objects import is_part_of_counter, named, record_object, stateful_set
 
 # The record's annotation. Its value is PROJECT/STACK.
 OWNER_ANNOTATION = "ha-counter/owner"

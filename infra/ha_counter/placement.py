@@ -1,12 +1,14 @@
 """The placement of a deployment's members: their zones and nodes, and whether one of these has the quorum."""
 
+import operator
 import shlex
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
+from ha_counter.kube import Cluster
 from ha_counter.nodes import HOSTNAME, ZONE, Node, NodeFilter, labels_of
-from ha_counter.objects import Cluster, selector_of, stateful_set
+from ha_counter.objects import selector_of, stateful_set
 
 # The largest number of members in one failure domain, by the label of the domains.
 Limits = Mapping[str, int]
@@ -51,10 +53,23 @@ class Placement:
                 return crowding
         return None
 
-    def has_node_for(self, member: int) -> bool:
-        """Return whether a node would accept this member if it began again without a volume."""
+    def best_nodes_for(self, member: int) -> list[str]:
+        """Return the nodes among which the scheduler would choose if this member began again without a volume.
+
+        It prefers zones and nodes with few members (`spread.py`). So it passes over a node if another one is better in
+        one respect, and no worse in the other.
+        """
         others = [node for number, node in self.member_nodes.items() if number != member]
-        return any(_has_room(node, others, self.limits) for node in self.available_nodes)
+        neighbors = {
+            node["metadata"]["name"]: [_members_beside(node, others, label) for label in (ZONE, HOSTNAME)]
+            for node in self.available_nodes
+            if _has_room(node, others, self.limits)
+        }
+        return [
+            name
+            for name, own in neighbors.items()
+            if not any(other != own and all(map(operator.le, other, own)) for other in neighbors.values())
+        ]
 
 
 def read(cluster: Cluster, namespace: str) -> Placement:
@@ -130,6 +145,11 @@ def domain_of(node: Node, label: str) -> str:
 def _has_room(node: Node, taken: Sequence[Node], limits: Limits) -> bool:
     """Return whether the limits allow another member on a node. `taken` has the node of each other member."""
     return all(
-        (domain := domain_of(node, label)) and sum(domain_of(other, label) == domain for other in taken) < limit
-        for label, limit in limits.items()
+        domain_of(node, label) and _members_beside(node, taken, label) < limit for label, limit in limits.items()
     )
+
+
+def _members_beside(node: Node, taken: Sequence[Node], label: str) -> int:
+    """Return how many members are in the node's failure domain."""
+    domain = domain_of(node, label)
+    return sum(domain_of(other, label) == domain for other in taken) if domain else 0

@@ -2,22 +2,21 @@
 
 import pulumi
 
+from ha_counter.errors import CommandError
+from ha_counter.kube import Cluster
 from ha_counter.nodes import ARCHITECTURE, Node, NodeFilter, parse_filter
-from ha_counter.objects import ClusterError
-from ha_counter.settings import HaCounterArgs
+from ha_counter.settings import Settings
 
 
-def detect_platform(settings: HaCounterArgs) -> str | None:
+def detect_platform(settings: Settings) -> str | None:
     """Return the platform of the cluster's nodes, or None, after a warning, if they can't be listed.
 
     That happens behind some proxies. Raises pulumi.RunError as `common_platform` does.
     """
-    from ha_counter.kubeconfig import ClusterReader  # only here: it takes a second
-
     context = settings["context"] or None
     try:
-        nodes = ClusterReader(settings["kubeconfig"], settings["context"]).list("v1", "Node")
-    except ClusterError as error:
+        nodes = Cluster(settings["context"], settings["kubeconfig"]).list("v1", "Node")
+    except CommandError as error:
         pulumi.log.warn(
             f"The nodes of context {context!r} can't be listed, so images are built for this machine's architecture. "
             f"Set `platform` if the nodes have another. ({error})"

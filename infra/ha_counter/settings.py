@@ -8,14 +8,15 @@ from decimal import Decimal
 from difflib import get_close_matches
 from functools import partial
 from ipaddress import ip_network
-from typing import Required, TypedDict, cast, get_type_hints
+from typing import TypedDict, cast, get_type_hints
 
 import pulumi
 import yaml
 from pulumi.runtime.config import CONFIG, get_config_env
 
 from ha_counter import bucket
-from ha_counter.clients import ClientArgs, client_problems, parse_clients
+from ha_counter.args import HaCounterArgs
+from ha_counter.clients import Client, client_problems, parse_clients
 from ha_counter.nodes import ARCHITECTURE, parse_labels, parse_tolerations
 from ha_counter.secret_keys import BUCKET_KEYS, SECRET_KEYS
 from ha_counter.source import SOURCE
@@ -29,12 +30,12 @@ MAX_MEMBERS = 7
 MIN_STORAGE = "512Mi"
 
 
-class HaCounterArgs(TypedDict, total=False):
-    """The settings, named after the config's keys. Those that are left out have their defaults from Pulumi.yaml."""
+class Settings(TypedDict):
+    """All settings, named after the config's keys. In a component, each may be an Output (see `outputs.py`)."""
 
     context: str
     kubeconfig: str
-    namespace: Required[str]
+    namespace: str
     spread: str
     node_selector: str
     tolerations: str
@@ -51,7 +52,7 @@ class HaCounterArgs(TypedDict, total=False):
     controller_image: str
     backup_image: str
     nfs_image: str
-    clients: dict[str, ClientArgs]
+    clients: dict[str, Client]
     service_type: str
     service_annotations: dict[str, str]
     node_port: int
@@ -101,7 +102,7 @@ class HaCounterArgs(TypedDict, total=False):
     nfs_memory_limit: str
 
 
-def from_config(project: str | None = None) -> HaCounterArgs:
+def from_config(project: str | None = None) -> Settings:
     """Read the stack's config. It must name the context, so that nothing is deployed to the wrong cluster by accident.
 
     Raises pulumi.RunError as `add_defaults` does.
@@ -112,7 +113,7 @@ def from_config(project: str | None = None) -> HaCounterArgs:
     return _parse({key: config.get(key) for key in keys if ":" not in key}, required=["context"])
 
 
-def add_defaults(args: HaCounterArgs) -> HaCounterArgs:
+def add_defaults(args: HaCounterArgs) -> Settings:
     """Return all settings, with defaults for those that are left out. Raises pulumi.RunError that lists all problems,
     each with the key, its value and what is allowed.
 
@@ -133,7 +134,7 @@ def needed_images(snapshot_volume: str) -> list[str]:
     return ["counter", "etcd", "controller", *backup]
 
 
-def _parse(given: Mapping[str, object], required: Sequence[str]) -> HaCounterArgs:
+def _parse(given: Mapping[str, object], required: Sequence[str]) -> Settings:
     schema = yaml.safe_load((SOURCE / "Pulumi.yaml").read_text(encoding="utf-8"))["config"]
     texts = {key: entry["default"] for key, entry in schema.items()}
     texts |= {key: _setting_text(key, value) for key, value in given.items() if not _has_output(value)}
@@ -152,13 +153,13 @@ def _parse(given: Mapping[str, object], required: Sequence[str]) -> HaCounterArg
     ]:
         raise _settings_error(problems)
     settings: dict[str, object] = {}
-    for name, type_ in get_type_hints(HaCounterArgs).items():
+    for name, type_ in get_type_hints(Settings).items():
         key, parse = config_key(name), _PARSERS.get(type_, str)
         if key in outputs:
             settings[name] = pulumi.Output.from_input(outputs[key]).apply(partial(_parse_output, key, parse, required))
         else:
             settings[name] = parse(texts[key])
-    return cast(HaCounterArgs, settings)
+    return cast(Settings, settings)
 
 
 def _parse_output(key: str, parse: Callable[[str], object], required: Sequence[str], value: object) -> object:
@@ -277,7 +278,7 @@ def _unschedulable(texts: Mapping[str, str]) -> Iterator[str]:
         yield f"platform is {texts['platform']!r}: it must be 'linux/{selected}', since nodeSelector selects such nodes"
 
 
-_KEYS = {*map(config_key, HaCounterArgs.__annotations__)}
+_KEYS = {*map(config_key, Settings.__annotations__)}
 
 # The settings that can't be Outputs.
 _STRUCTURAL = (
@@ -376,7 +377,7 @@ _PARSERS: Mapping[type, Callable[[str], object]] = {
     int: int,
     bool: lambda text: text == "true",
     dict[str, str]: _parse_annotations,
-    dict[str, ClientArgs]: parse_clients,
+    dict[str, Client]: parse_clients,
 }
 
 

@@ -8,9 +8,10 @@ from typing import TypeVar
 import pulumi
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from ha_counter.objects import PART_OF, Object
+from ha_counter.kube import Object
+from ha_counter.objects import PART_OF
 from ha_counter.outputs import resolved
-from ha_counter.settings import HaCounterArgs
+from ha_counter.settings import Settings
 
 _Result = TypeVar("_Result")
 
@@ -69,7 +70,7 @@ class SharedArgs:
         retained: Options of objects that outlive the stack. The next stack takes them over.
     """
 
-    settings: HaCounterArgs
+    settings: Settings
     namespace: pulumi.Input[str]
     existing_namespaces: pulumi.Output[Mapping[str, Object]]
     images: Mapping[str, pulumi.Output[str]]

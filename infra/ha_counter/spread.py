@@ -6,7 +6,7 @@ from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
 
 from ha_counter.nodes import HOSTNAME, ZONE, member_limits
-from ha_counter.settings import MAX_MEMBERS, HaCounterArgs
+from ha_counter.settings import MAX_MEMBERS, Settings
 from ha_counter.shared import Workload
 
 
@@ -18,7 +18,7 @@ class Spread:
     affinity: core.AffinityArgs
 
 
-def spread_members(settings: HaCounterArgs) -> Spread:
+def spread_members(settings: Settings) -> Spread:
     """Return the members' spread. It enforces the limits of the setting `spread`. All else is a preference."""
     limits = member_limits(settings["spread"], settings["etcd_members"])
     # While there are fewer domains than `min_domains`, the scheduler acts as if another one had no pod. So `max_skew`
@@ -32,7 +32,7 @@ def spread_members(settings: HaCounterArgs) -> Spread:
     return Spread(constraints, _prefer_other_zones(Workload.ETCD))
 
 
-def spread_replicas(settings: HaCounterArgs) -> Spread:
+def spread_replicas(settings: Settings) -> Spread:
     """Return the replicas' spread. Zones are only a preference, because a replica has no volume that keeps it in one.
 
     Only replicas of the same revision count. An update starts new ones before it stops old ones, which would otherwise

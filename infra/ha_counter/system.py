@@ -5,6 +5,7 @@ from weakref import WeakSet
 
 import pulumi
 
+from ha_counter.args import HaCounterArgs
 from ha_counter.backup import Backup, make_claim
 from ha_counter.certificates import Certificates
 from ha_counter.checks.inspection import inspect_cluster, warn_about_placement
@@ -20,11 +21,11 @@ from ha_counter.monitoring import Monitoring
 from ha_counter.network_policies import NetworkPolicies
 from ha_counter.nfs import NfsServer, NfsVolume
 from ha_counter.outputs import resolved
-from ha_counter.settings import HaCounterArgs, add_defaults
+from ha_counter.settings import Settings, add_defaults
 from ha_counter.shared import SharedArgs
 
 
-def deploy(settings: HaCounterArgs, parent: pulumi.Resource | None = None) -> dict[str, Any]:
+def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[str, Any]:
     """Declare all parts, each after those that it depends on. Returns the stack's outputs."""
     resolved(settings, warn_about_exposure)
     # Its result is no secret, even if it was found out with a secret kubeconfig.

@@ -8,8 +8,10 @@ from typing import Any
 
 import pulumi
 
+from ha_counter.kube import Cluster, describe
+from ha_counter.objects import stateful_set
 from ha_counter.outputs import cluster_address
-from ha_counter.settings import HaCounterArgs
+from ha_counter.settings import Settings
 
 # The output in which Pulumi's provider names the field manager that applies an object.
 FIELD_MANAGER_OUTPUT = "__fieldManager"
@@ -18,7 +20,7 @@ FIELD_MANAGER_OUTPUT = "__fieldManager"
 _STRATEGY_FIELDS: dict[str, Any] = {"f:rollingUpdate": {".": {}, "f:partition": {}, "f:maxUnavailable": {}}}
 
 
-def migration_hooks(settings: HaCounterArgs) -> pulumi.ResourceHookBinding:
+def migration_hooks(settings: Settings) -> pulumi.ResourceHookBinding:
     """Return hooks that make the program the only owner of the old strategy, so that its next apply removes it.
 
     They run in previews, too, because the API server would reject a dry run as well. They change only `managedFields`.
@@ -35,7 +37,7 @@ def migration_hooks(settings: HaCounterArgs) -> pulumi.ResourceHookBinding:
             _give_strategy_to(outputs[FIELD_MANAGER_OUTPUT], outputs["metadata"]["namespace"], *address)
         except Exception as error:
             raise RuntimeError(
-                f"the update strategy of StatefulSet etcd can't be migrated ({getattr(error, 'reason', error)}). "
+                f"the update strategy of StatefulSet etcd can't be migrated ({error}). "
                 "Type the `kubectl patch` that docs/upgrading.md shows, and then `pulumi up --refresh`"
             ) from error
 
@@ -44,12 +46,8 @@ def migration_hooks(settings: HaCounterArgs) -> pulumi.ResourceHookBinding:
 
 
 def _give_strategy_to(manager: str, namespace: str, kubeconfig: str, context: str) -> None:
-    from kubernetes.client import AppsV1Api  # only here: it takes a second
-
-    from ha_counter.kubeconfig import KubeconfigClient
-
-    api = AppsV1Api(KubeconfigClient(kubeconfig, context or None))
-    live = api.api_client.sanitize_for_serialization(api.read_namespaced_stateful_set("etcd", namespace))
+    cluster, members = Cluster(context, kubeconfig), stateful_set(namespace)
+    live = cluster.request("GET", cluster.path_of(members), describe(members))
     entries = live["metadata"].get("managedFields", [])
     for entry in entries:
         entry["fieldsV1"].get("f:spec", {}).pop("f:updateStrategy", None)
@@ -60,5 +58,4 @@ def _give_strategy_to(manager: str, namespace: str, kubeconfig: str, context: st
         own_entry = {**identity, "apiVersion": "apps/v1", "fieldsType": "FieldsV1", "fieldsV1": {"f:spec": {}}}
         entries.append(own_entry)
     own_entry["fieldsV1"]["f:spec"]["f:updateStrategy"] = _STRATEGY_FIELDS
-    patch = [{"op": "add", "path": "/metadata/managedFields", "value": entries}]
-    api.patch_namespaced_stateful_set("etcd", namespace, patch)
+    cluster.patch(members, {"metadata": {"managedFields": entries}}, manager)

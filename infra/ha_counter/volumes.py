@@ -4,8 +4,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from ha_counter.kube import Cluster, Object
 from ha_counter.nodes import Node, labels_of
-from ha_counter.objects import Cluster, Object, named
+from ha_counter.objects import named
 
 
 @dataclass(frozen=True)

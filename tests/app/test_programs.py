@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import requests
 
-from tests.app.test_settings import BACKUP, CONTROLLER, COUNTER, MEMBER
+from tests.app.environments import BACKUP, CONTROLLER, COUNTER, MEMBER
 
 APP = Path(__file__).parents[2] / "app"
 

@@ -1,36 +1,20 @@
 """The command line of `ha-counter`. tests/e2e/test_command.py runs the installed command against a cluster."""
 
+import ast
+import io
 import json
+import re
+import signal
+import socket
 import subprocess
 import sys
 
 import pytest
-from click.testing import CliRunner
 
-from cli.__main__ import main
-from controller.record import ManualRequest, Wish
-from ha_counter.objects import PART_OF, stateful_set
+from ha_counter import command
 from ha_counter.source import SOURCE
-from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment
-
-
-def add_members(kube, namespace):
-    members = stateful_set(namespace)
-    members = kube.get(members) or members
-    members["metadata"]["labels"] = {"app.kubernetes.io/name": "etcd", **PART_OF}
-    kube.put(members)
-
-
-@pytest.fixture
-def kube(monkeypatch):
-    kube = FakeDeployment()
-    add_members(kube, NAMESPACE)
-    monkeypatch.setattr("cli.deployment.Kube", lambda *_: kube)
-    return kube
-
-
-def ha_counter(*words):
-    return CliRunner().invoke(main, [*words, "--context=prod"], catch_exceptions=False)
+from tests.api_server import write_kubeconfig
+from tests.cli.deployed.fake_deployment import NAMESPACE
 
 
 def test_help_imports_no_client():
@@ -42,47 +26,75 @@ def test_help_imports_no_client():
     assert not {"kubernetes", "pulumi", "grpc", "rich"} & {*done.stderr.split()}
 
 
-def test_only_deployment_is_found(kube):
-    assert ha_counter("replace-member", "etcd-1", "--yes").exit_code == 0
-    assert kube.manual_requests == [ManualRequest("", Wish.REPLACE, member=1)]
-
-
-def test_one_of_several_deployments_must_be_named(kube):
-    add_members(kube, "tickets")
-
-    assert f"several deployments: pass --namespace with {NAMESPACE} or tickets" in ha_counter("snapshot").stderr
-    assert "no counter is deployed in namespace tikets of context prod" in ha_counter("status", "-n", "tikets").stderr
-    assert ha_counter("replace-member", "1", "--yes", "-n", NAMESPACE).exit_code == 0
-
-
 @pytest.mark.parametrize(
     ("words", "message"),
     [
         (["replace-member", "1"], f"replaces etcd-1 in namespace {NAMESPACE} of context prod"),
         (["restore", "latest"], "To say yes without being asked: --yes"),
-        (["restore", "--empty"], "--count=back or --count=continue, and --yes"),
-        (["restore", "latest", "--empty", "--yes"], "only one source can be restored"),
-        (["restore"], "say what to restore: latest, NAME, --file=... or --empty"),
         (["restore", "--empty", "--yes", "--namespace="], "it is empty"),
+        (["restore", "--empt", "--yes"], "No such option"),
         (["replace-member", "one", "--yes"], "'one' is not a member"),
         (["delete", "", "--yes"], "NAME is empty"),
     ],
 )
-def test_unconfirmed_or_unclear_command_changes_nothing(kube, words, message):
-    result = ha_counter(*words)
-
-    assert result.exit_code != 0
-    assert message in result.stderr
+def test_unconfirmed_or_unclear_command_changes_nothing(run, kube, capsys, words, message):
+    assert run(*words) != 0
+    assert message in capsys.readouterr().err
     assert kube.manual_requests == []
 
 
-def test_status_is_printed_as_json(kube, monkeypatch):
+def test_question_goes_to_standard_error(run, capsys, monkeypatch):
+    monkeypatch.setattr(sys, "stdin", io.StringIO("n\n"))
+    monkeypatch.setattr(sys.stdin, "isatty", lambda: True)
+    assert run("replace-member", "1") == 1
+    output = capsys.readouterr()
+    assert ("Go on? [y/N]" in output.err, output.out) == (True, "")
+
+
+def test_ctrl_c_ends_the_command_by_its_signal(tmp_path):
+    """Only then does a shell end its loop."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(60)
+        kubeconfig = write_kubeconfig(tmp_path, f"http://127.0.0.1:{server.getsockname()[1]}")
+        program = f"import sys; sys.path.append({str(SOURCE / 'infra')!r}); from ha_counter.command import main; main()"
+        words = [sys.executable, "-c", program, "status", f"--kubeconfig={kubeconfig}", "--context=test"]
+        with (
+            subprocess.Popen(words, stderr=subprocess.PIPE, text=True, preexec_fn=_accept_sigint) as process,
+            server.accept()[0],
+        ):
+            process.send_signal(signal.SIGINT)
+            assert (process.communicate()[1], process.wait()) == ("interrupted\n", -signal.SIGINT)
+
+
+def _accept_sigint():
+    """A shell starts its background jobs with the signal ignored."""
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+
+
+def test_other_systems_get_one_line(monkeypatch):
+    monkeypatch.setattr(sys, "platform", "win32")
+    with pytest.raises(SystemExit, match="runs on Linux and macOS, and not on win32"):
+        command.main()
+
+
+def test_product_never_advises_make():
+    """Its users have no checkout."""
+    files = [file for folder in ("app", "cli", "infra/ha_counter", "tools") for file in (SOURCE / folder).rglob("*.py")]
+    messages = []
+    for file in files:
+        nodes = [*ast.walk(ast.parse(file.read_text()))]
+        docstrings = [node.value for node in nodes if isinstance(node, ast.Expr)]
+        messages += [str(node.value) for node in nodes if isinstance(node, ast.Constant) and node not in docstrings]
+
+    assert [text for text in messages if re.search(r"`make |\b(N|FILE|YES|PORT|SNAPSHOT|STACK)=", text)] == []
+
+
+def test_status_is_printed_as_json(run, kube, capsys, monkeypatch):
     kube.totals = dict.fromkeys(["", *"abcde"], 12)
     status = {"count": 12, "troubles": ["etcd-1 is down"], "members": [{"name": "etcd-0", "leads": True}]}
     monkeypatch.setattr("cli.deployed.replicas.status", lambda *_: dict(status))
     monkeypatch.setattr("cli.placement.problems", lambda _: [])
     monkeypatch.setattr("cli.deployed.rollouts.problems", lambda *_: [])
 
-    result = ha_counter("status", "--output=JSON")
-
-    assert (result.exit_code, json.loads(result.stdout)) == (1, {**status, "named_counters": 5})
+    assert run("status", "--output=JSON") == 1
+    assert json.loads(capsys.readouterr().out) == {**status, "named_counters": 5}

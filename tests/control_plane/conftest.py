@@ -4,9 +4,9 @@ import itertools
 
 import pytest
 from kubernetes import client, config
+from kubernetes.config import new_client_from_config
 
 from controller.kubernetes_api import KubernetesApi
-from ha_counter.kubeconfig import KubeconfigClient
 from local.cluster import binaries
 from tests.control_plane import control_plane
 from tests.control_plane.members import Members
@@ -52,7 +52,7 @@ def kubeconfig(programs, stateful_set_controller, tmp_path_factory):
 
 @pytest.fixture
 def api(kubeconfig):
-    return KubeconfigClient(str(kubeconfig), control_plane.CONTEXT)
+    return new_client_from_config(str(kubeconfig), control_plane.CONTEXT)
 
 
 @pytest.fixture

@@ -6,8 +6,8 @@ from unittest.mock import patch
 
 from kubernetes import client
 from kubernetes.client.exceptions import ApiException
+from kubernetes.config import new_client_from_config
 
-from ha_counter.kubeconfig import KubeconfigClient
 from ops import stack_config
 from ops.engine.builtin_engine import BuiltinEngine
 from ops.target import Target
@@ -43,7 +43,7 @@ class Stack:
         self.namespace = namespace
         self.kube = Kube(CONTEXT, kubeconfig)
         self.nodes = nodes
-        self._client = KubeconfigClient(str(kubeconfig), CONTEXT)
+        self._client = new_client_from_config(str(kubeconfig), CONTEXT)
         self.kubelets = Kubelets(self._client, nodes, (namespace, f"{namespace}-nfs"))
         self._kubectl = (kubectl, f"--kubeconfig={kubeconfig}", f"--cache-dir={kubeconfig.parent / 'kubectl'}")
         self._settings = {

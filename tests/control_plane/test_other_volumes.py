@@ -29,7 +29,7 @@ def test_members_get_larger_volumes_one_by_one(stack, request, monkeypatch):
 
     members = request.getfixturevalue("members")  # only now, because `down` deletes the controller's account
     for member in range(3):
-        replace_member.replace(stack.target(), member, yes=True)
+        replace_member.replace(stack.target().deployment, member, yes=True)
 
     assert [*claims(stack).values()] == ["4Gi"] * 3
     assert members.quorums_lost == []

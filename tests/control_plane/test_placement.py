@@ -19,7 +19,7 @@ WORKLOADS = ("counter", "etcd", "etcd-controller", "etcd-backup", "nfs")
 def move(stack, members, monkeypatch):
     """Return a function that does what `make move-member` does."""
     monkeypatch.setattr(cluster_record, "controller_status", lambda *_: members.controller.status)
-    return lambda member: move_member.move(stack.target(), member, yes=True)
+    return lambda member: move_member.move(stack.target().deployment, member, yes=True)
 
 
 def zones_of(stack, workload):
@@ -38,9 +38,9 @@ def command_in(message):
 
 def member_in(message):
     """Return the member that the command in a message moves."""
-    make, target, member, *variables = command_in(message)
-    assert [make, target, *variables] == ["make", "move-member", "STACK=dev", "CONTEXT=control-plane"]
-    return int(member.removeprefix("N="))
+    program, command, member, *_ = command_in(message)
+    assert [program, command] == ["ha-counter", "move-member"]
+    return int(member)
 
 
 @pytest.mark.parametrize("zones", ["aaaabbc"])
@@ -69,9 +69,9 @@ def test_all_pods_keep_to_the_selected_nodes(new_stack):
 
 @pytest.mark.parametrize(("zones", "new_zones", "spread"), [("aab", "c", "zones"), (["", ""], [""], "required")])
 def test_suggested_move_repairs_the_placement(stack, members, move, new_zones, spread):
-    assert problems(stack.target()) == [], "the cluster allows no better placement"
+    assert problems(stack.target().deployment) == [], "the cluster allows no better placement"
     [new_node] = [stack.nodes.add(zone) for zone in new_zones]
-    [problem] = problems(stack.target())
+    [problem] = problems(stack.target().deployment)
     assert "would stop counting, because it has 2 of 3 members" in problem
     with pytest.raises(CommandError, match="have their volumes there") as refusal:
         stack.up(spread=spread)
@@ -80,7 +80,7 @@ def test_suggested_move_repairs_the_placement(stack, members, move, new_zones, s
     move(member_in(problem))
 
     assert node_of(stack, member_in(problem)) == new_node
-    assert problems(stack.target()) == []
+    assert problems(stack.target().deployment) == []
     stack.up(spread=spread)
     assert members.quorums_lost == []
 
@@ -139,24 +139,24 @@ def test_suggested_taint_frees_volume_of_lost_node(new_stack, volume, workload, 
     stack.up(snapshotVolume=volume)
     [pod] = stack.pods(workload)
     wait_for("the disk is attached", lambda: disks.attached_to(claim) == [pod.node])
-    assert lost_nodes.problems(stack.target()) == []
+    assert lost_nodes.problems(stack.target().deployment) == []
 
     stack.nodes.lose(pod.node)
-    [problem] = lost_nodes.problems(stack.target())
+    [problem] = lost_nodes.problems(stack.target().deployment)
     assert f"There is no backup until node {pod.node} is back" in problem, "its zone has no other node"
 
     other_node = stack.nodes.add(stack.nodes.zones[pod.node])
     if workload == "etcd-backup":
         stack.kubectl("delete", "pod", pod.name, "--wait=false")  # as Kubernetes does after 30 s
         wait_for("the next pod waits for the disk", lambda: "Multi-Attach error" in stack.kubectl("events"))
-    [problem] = lost_nodes.problems(stack.target())
+    [problem] = lost_nodes.problems(stack.target().deployment)
     assert pod.name in problem
     assert disks.attached_to(claim) == [pod.node]
 
     stack.kubectl(*command_in(problem)[1:])
 
     wait_for("the disk is on the other node", lambda: disks.attached_to(claim) == [other_node])
-    wait_for("nothing is left to do", lambda: lost_nodes.problems(stack.target()) == [])
+    wait_for("nothing is left to do", lambda: lost_nodes.problems(stack.target().deployment) == [])
 
 
 def test_replaced_claim_takes_backup_to_another_zone(new_stack):

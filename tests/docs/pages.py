@@ -19,3 +19,18 @@ def blocks(page: Path, heading: str) -> list[str]:
     """Return the blocks of code under a heading."""
     section = page.read_text().partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
     return re.findall(r"^```\w+\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)
+
+
+def leads_somewhere(page, link):
+    """Return whether there is such a file, and whether it has the linked heading."""
+    name, _, anchor = link.partition("#")
+    file = (page.parent / name) if name else page
+    if not file.exists():
+        return False
+    return not anchor or anchor in anchors(file.read_text())
+
+
+def anchors(text):
+    """Return the names by which a page's headings can be linked, as GitHub makes them."""
+    headings = re.findall(r"^#+ (.+)$", re.sub(r"^```.*?^```$", "", text, flags=re.MULTILINE | re.DOTALL), re.MULTILINE)
+    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}

@@ -3,12 +3,8 @@
 import importlib.util
 import re
 
+from tests.docs.makefile import MAKEFILE, TARGETS, VARIABLES
 from tests.docs.pages import PAGES, ROOT, code_lines
-
-MAKEFILE = (ROOT / "Makefile").read_text()
-TARGETS = set(re.findall(r"^([a-z0-9-]+):.* ## ", MAKEFILE, re.MULTILINE))
-INTERNAL_VARIABLES = {"MAKE", "MAKECMDGOALS", "MAKELEVEL", *re.findall(r"^([A-Z]+) [:+]?= ", MAKEFILE, re.MULTILINE)}
-VARIABLES = set(re.findall(r"\$[({]([A-Z]+)\b", MAKEFILE)) - INTERNAL_VARIABLES
 
 _MAKE = re.compile(r"(?<![\w./-])make((?: +(?:[a-z][a-z0-9-]*|[A-Z]+=\S*))+)")
 _VARIABLE = re.compile(r"^([A-Z]+)=\S*$")

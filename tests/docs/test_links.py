@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from tests.docs.pages import PAGES, ROOT
+from tests.docs.pages import PAGES, ROOT, leads_somewhere
 
 _LINK = re.compile(r"\]\(([^)\s]+)\)")
 _CODE = re.compile(r"^```.*?^```$|`[^`\n]+`", re.MULTILINE | re.DOTALL)
@@ -28,18 +28,3 @@ def test_readme_links_every_page():
 def links(text):
     """Return where a page's links lead to, but for those to other sites."""
     return [link for link in _LINK.findall(_CODE.sub("", text)) if "://" not in link]
-
-
-def leads_somewhere(page, link):
-    """Return whether there is such a file, and whether it has the linked heading."""
-    name, _, anchor = link.partition("#")
-    file = (page.parent / name) if name else page
-    if not file.exists():
-        return False
-    return not anchor or anchor in anchors(file.read_text())
-
-
-def anchors(text):
-    """Return the names by which a page's headings can be linked, as GitHub makes them."""
-    headings = re.findall(r"^#+ (.+)$", re.sub(r"^```.*?^```$", "", text, flags=re.MULTILINE | re.DOTALL), re.MULTILINE)
-    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}

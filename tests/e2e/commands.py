@@ -111,3 +111,18 @@ def counting(system, title, *, may_fail=False):
     print(f"{title}: {failed} of {len(answers)} requests failed, longest gap {longest_gap(answers):.2f} s")
     assert may_fail or failed_without_waiting(answers) == []
     assert examine(answers, before, system.fetch_total()).problems == []
+
+
+PREVIOUS_RELEASE = "21cffe34"
+
+
+CONNECT = """
+import socket, sys
+for target in sys.argv[1:]:
+    host, port = target.split(":")
+    try:
+        socket.create_connection((host, int(port)), 3).close()
+        print(target)
+    except OSError:
+        pass
+"""

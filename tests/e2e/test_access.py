@@ -3,7 +3,7 @@
 import subprocess
 
 from local.cluster.network import nsenter_command
-from tests.e2e.commands import run
+from tests.e2e.commands import CONNECT, run
 from tools.waiting import wait_for
 
 WORKLOADS = {"counter", "etcd", "etcd-controller", "etcd-backup"}
@@ -25,17 +25,6 @@ REACHED_BY = {
     "nfs 2049": {NODE},
     f"{STRANGER} 9000": OUTSIDE,
 }
-
-CONNECT = """
-import socket, sys
-for target in sys.argv[1:]:
-    host, port = target.split(":")
-    try:
-        socket.create_connection((host, int(port)), 3).close()
-        print(target)
-    except OSError:
-        pass
-"""
 
 
 def test_each_port_admits_only_its_clients(system, stranger):

@@ -3,7 +3,6 @@
 import json
 import re
 import subprocess
-import sys
 import urllib.request
 import zipfile
 
@@ -11,20 +10,15 @@ import pytest
 import yaml
 
 from tests.docs.pages import blocks
-from tests.e2e.commands import CHECKOUT, counting, run
+from tests.e2e.commands import CHECKOUT, counting
+from tests.installation import install_lowest
 
 
 @pytest.fixture(scope="module")
 def installation(tmp_path_factory):
-    """Return a folder with the wheel, and a virtual environment that has it, with our versions of its packages."""
+    """Return a folder with the wheel, and a virtual environment that has it."""
     folder = tmp_path_factory.mktemp("installation")
-    uv = [sys.executable, "-m", "maintenance.uv"]
-    pins = re.findall(r"^[\w.-]+==\S+", (CHECKOUT / "requirements.txt").read_text(), re.MULTILINE)
-    (folder / "pins.txt").write_text("\n".join(pins))
-    run([*uv, "build", "--wheel", f"--out-dir={folder}"])
-    run([sys.executable, "-m", "venv", "--without-pip", str(folder / "venv")])
-    wheel, python = next(folder.glob("*.whl")), folder / "venv/bin/python"
-    run([*uv, "pip", "install", f"--python={python}", f"--constraints={folder / 'pins.txt'}", str(wheel)])
+    install_lowest(folder)
     return folder
 
 
@@ -87,7 +81,7 @@ def test_deleted_counter_is_restored_from_an_export(ha_counter, system):
     increment("invoices-2019", 1200)
     name = ha_counter("snapshot").splitlines()[1].split()[0]
     assert name in [each["name"] for each in json.loads(ha_counter("snapshots", "-o", "json"))["snapshots"]]
-    assert "ha-counter restore --file=orders.db" in ha_counter("export", "orders.db")
+    assert "ha-counter restore --file orders.db" in ha_counter("export", "orders.db")
 
     question = ha_counter("delete", "invoices-2019", exit_code=1)
     assert f"in namespace {system.namespace} of context" in question
@@ -106,6 +100,25 @@ def test_deleted_counter_is_restored_from_an_export(ha_counter, system):
     assert totals() == {"invoices-201": 7, "invoices-2019": 1200}
     system.wait_until_healthy()
     assert increment("invoices-201", 1) == 8
+
+
+def test_impersonated_reader_cannot_delete(installation, system, tmp_path):
+    """The same as `kubectl exec` would do: it is refused, although the kubeconfig's own user may do everything."""
+    urllib.request.urlopen(f"{system.address}/increment/guarded", b"").close()
+    config = yaml.safe_load(system.kubectl("config", "view", "--minify", "--flatten"))
+    config["users"][0]["user"]["as"] = "reader"
+    (tmp_path / "kubeconfig").write_text(yaml.safe_dump(config))
+    system.kubectl("create", "role", "reader", "--verb=get,list", "--resource=configmaps,pods")
+    system.kubectl("create", "rolebinding", "reader", "--role=reader", "--user=reader")
+    words = [f"--kubeconfig={tmp_path / 'kubeconfig'}", "-n", system.namespace, "delete", "guarded", "--yes"]
+    try:
+        done = subprocess.run([installation / "venv/bin/ha-counter", *words], capture_output=True, text=True)
+    finally:
+        system.kubectl("delete", "role/reader", "rolebinding/reader")
+
+    assert 'User "reader" cannot' in done.stderr
+    assert "You need the rights `get` and `create` on pods/exec" in done.stderr
+    assert system.get_json("/fetch/guarded")["value"] == 1
 
 
 def test_member_is_replaced_while_clients_count(ha_counter, system):

@@ -4,9 +4,8 @@ import re
 
 import pytest
 
-from tests.e2e.commands import checkout_of, copy_of_checkout, counting, make, uids
+from tests.e2e.commands import PREVIOUS_RELEASE, checkout_of, copy_of_checkout, counting, make, uids
 from tests.e2e.conftest import CLUSTER
-from tests.e2e.test_upgrades import PREVIOUS_RELEASE
 from tools.errors import CommandError
 from tools.waiting import wait_for
 

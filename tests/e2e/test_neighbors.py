@@ -2,8 +2,7 @@
 
 import json
 
-from tests.e2e.commands import copy_of_checkout, run
-from tests.e2e.test_access import CONNECT
+from tests.e2e.commands import CONNECT, copy_of_checkout, run
 from tools.waiting import wait_for
 
 TEAM_PODS = {"their-etcd": "etcd", "their-counter": "counter"}

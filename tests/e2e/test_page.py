@@ -16,7 +16,7 @@ from selenium.webdriver.common.by import By
 from chaos.faults import leader
 from counter.http.access import token_hash
 from tests.e2e.browser import DESKTOP, PHONE, opened
-from tests.members.test_run import running
+from tests.members.local_run import running
 from tests.ports import unused_port
 from tools import etcd_programs
 from tools.waiting import wait_for

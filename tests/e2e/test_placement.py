@@ -2,6 +2,7 @@
 
 import re
 import subprocess
+import sys
 
 from chaos.clients import incrementing
 from chaos.faults import leader
@@ -24,9 +25,9 @@ def test_member_leaves_its_zone_and_returns(system):
             make("move-member", CLUSTER, N=moved["metadata"]["name"].removeprefix("etcd-"), YES="1")
         finally:
             system.kubectl("uncordon", node)
-        [command] = wait_for("the advice", lambda: re.findall("would stop counting.*`(make move-member .*)`", status()))
+        [words] = wait_for("the advice", lambda: re.findall("would stop counting.*`ha-counter (.*)`", status()))
         wait_until_all_is_well(system)
-        printed = run([*command.split(), "YES=1"])
+        printed = run([sys.executable, "-m", "cli", *words.split(), "--yes"])
     assert f"to node {node} in zone" in printed
     wait_for("a good placement", lambda: "All is well" in status())
     assert failed_without_waiting(answers) == []

@@ -4,11 +4,18 @@ import subprocess
 
 import pytest
 
-from tests.e2e.commands import CHECKOUT, checkout_of, copy_of_checkout, counting, listed_total, make, uids
+from tests.e2e.commands import (
+    CHECKOUT,
+    PREVIOUS_RELEASE,
+    checkout_of,
+    copy_of_checkout,
+    counting,
+    listed_total,
+    make,
+    uids,
+)
 from tests.e2e.conftest import CLUSTER
 from tools.waiting import wait_for
-
-PREVIOUS_RELEASE = "21cffe34"
 
 
 def strategy(system):

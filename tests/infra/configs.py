@@ -64,3 +64,15 @@ def dev_config() -> dict[str, str]:
 def config_run(name: str) -> ProgramRun:
     """Return the program's run with a config. Tests must not change it, because they share it."""
     return run_program({**dev_config(), **_CHANGES.get(name, {})})
+
+
+FIRST = {
+    "fixed-settings": {
+        "context": "ha-counter",
+        "namespace": "ha-counter",
+        "etcdTls": "true",
+        "etcdStorage": "1Gi",
+        "etcdStorageClass": "",
+    },
+    "fixed-snapshot-settings": {"snapshotStorage": "5Gi", "snapshotStorageClass": ""},
+}

@@ -11,10 +11,9 @@ from ha_counter.bucket import REHEARSAL_NOTICE, parse_endpoint
 from ha_counter.network_policies import _bucket_egress
 from ha_counter.settings import add_defaults, config_key
 from tests.app.identities import Identities
+from tests.infra.component import REQUIRED, problems_of, run_with
 from tests.infra.configs import config_run, dev_config
 from tests.infra.program_run import SECRET, readable_inputs, run_program
-from tests.infra.test_ha_counter import run_with
-from tests.infra.test_settings import REQUIRED, problems_of
 from tools.errors import CommandError
 
 BUCKET = {"offsite_url": "s3://numbers/prod", "offsite_access_key_id": "me", "offsite_secret_access_key": "sesame"}

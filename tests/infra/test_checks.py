@@ -5,14 +5,11 @@ import json
 import pulumi
 import pytest
 
-from ha_counter.objects import ClusterError, record_object
+from ha_counter.objects import record_object
 from ha_counter.ownership import OWNER_ANNOTATION
-from tests.infra.configs import dev_config
+from tests.infra.configs import FIRST, dev_config
 from tests.infra.program_run import STASH, run_program
-from tests.infra.test_live_stack import FIRST
-from tests.infra.test_node_networks import nodes_with
-from tests.ops.clusters import cluster, node
-from tests.ops.test_placement import deployed
+from tests.ops.clusters import cluster, deployed, node, nodes_with
 from tests.tools.in_memory_kube import claim
 from tools.errors import CommandError
 
@@ -37,7 +34,7 @@ def deploy(monkeypatch):
 
     def deploy(kube, settings, **options):
         monkeypatch.setattr("ha_counter.images.detect_platform", lambda _: "linux/amd64")
-        monkeypatch.setattr("ha_counter.kubeconfig.ClusterReader", lambda *_: kube)
+        monkeypatch.setattr("ha_counter.checks.inspection.Cluster", lambda *_: kube)
         return run_program({**dev_config(), "kubeconfig": KUBECONFIG, "platform": "", **settings}, **options)
 
     return deploy
@@ -86,7 +83,7 @@ def test_quorum_in_one_zone_causes_a_warning(deploy, warnings):
 
 def test_cluster_that_cannot_be_asked_causes_a_warning(deploy, warnings, monkeypatch):
     def refuse(*_):
-        raise ClusterError("403 Forbidden")
+        raise CommandError("403 Forbidden")
 
     kube = cluster(*NODES)
     monkeypatch.setattr(kube, "list", refuse)

@@ -1,18 +1,18 @@
 """The system as a component of other people's programs, and the package that they install for it."""
 
 import json
+import re
 import tomllib
 
 import pytest
 from pulumi.provider.experimental.analyzer import Analyzer
 
 from ha_counter import HaCounter
+from tests.infra.component import ARGS, run_with
 from tests.infra.configs import dev_config
 from tests.infra.program_run import ROOT, readable_inputs, run_program
 from tests.ops.clusters import cluster, node
 from tools.errors import CommandError
-
-ARGS = {"namespace": "ha-counter", "context": "ha-counter", "registry": "localhost:5001", "platform": "linux/amd64"}
 
 
 def test_component_makes_same_resources_as_program(run, tmp_path):
@@ -30,13 +30,6 @@ pulumi.export("namespace", mine.namespace)
     assert {(resource.type, resource.name): resource.inputs for resource in mine.resources} == {**made, component: {}}
     assert [each.name for each in mine.resources if "pulumi:pulumi:Stack::" in each.options.parent] == ["mine"]
     assert mine.outputs == {name: run.outputs[name] for name in ("nodeport", "namespace")}
-
-
-def run_with(code, folder, **options):
-    """Run a program with this code, which may use ARGS."""
-    imports = "import pulumi, pulumi_kubernetes\nfrom ha_counter import HaCounter"
-    (folder / "__main__.py").write_text(f"{imports}\nARGS = {ARGS}\n{code}\n")
-    return run_program({}, program=folder, **options)
 
 
 def test_provider_without_context_is_refused(tmp_path):
@@ -89,7 +82,7 @@ def test_invalid_output_is_refused_once_it_is_known(tmp_path):
 
 def test_checks_wait_for_the_kubeconfig_of_a_new_cluster(tmp_path, monkeypatch):
     """An image stands in for the cluster: its digest is unknown in a preview, too."""
-    monkeypatch.setattr("ha_counter.kubeconfig.ClusterReader", lambda *_: cluster(node("node1")))
+    monkeypatch.setattr("ha_counter.checks.inspection.Cluster", lambda *_: cluster(node("node1")))
     content = json.dumps({"contexts": [{"name": "ha-counter", "context": {}}]})
     code = f"""import pulumi_docker
 created = pulumi_docker.Image("cluster", image_name="a:b", skip_push=True)
@@ -106,6 +99,7 @@ def test_component_schema_has_all_settings():
 
     assert component.inputs.keys() == dev_config().keys()
     assert [name for name, setting in component.inputs.items() if not setting.optional] == ["namespace"]
+    assert all(setting.plain for setting in component.inputs.values())
     assert component.outputs.keys() == {"nodePort", "url", "namespace"}
 
 
@@ -122,4 +116,8 @@ def test_package_requires_what_the_product_needs():
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())
     groups = project["dependency-groups"]
 
-    assert set(project["project"]["dependencies"]) == {*groups["infra"], *groups["app"], *groups["cli"]}
+    assert {re.sub(">=[^,]*,?", "", each) for each in project["project"]["dependencies"]} == {
+        *groups["infra"],
+        *groups["app"],
+        *groups["cli"],
+    }

@@ -99,6 +99,7 @@ def cluster(tmp_path):
         nodes = [{"spec": {}, "status": {"nodeInfo": {**info, "architecture": each}}} for each in architectures]
         if taint:
             nodes[0]["spec"] = {"taints": [{"key": taint, "effect": "NoSchedule"}]}
+        server.answers["GET /api/v1"] = json_answer({"resources": [{"kind": "Node", "name": "nodes"}]})
         server.answers["GET /api/v1/nodes"] = json_answer({"items": nodes})
         return {"context": "test", "kubeconfig": str(kubeconfig), "node_selector": "", "tolerations": ""}
 

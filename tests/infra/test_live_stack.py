@@ -4,20 +4,9 @@ import pulumi
 import pytest
 
 from ha_counter.certificates import check_authority_change
-from tests.infra.configs import dev_config
+from tests.infra.configs import FIRST, dev_config
 from tests.infra.program_run import run_program
 from tools.errors import CommandError
-
-FIRST = {
-    "fixed-settings": {
-        "context": "ha-counter",
-        "namespace": "ha-counter",
-        "etcdTls": "true",
-        "etcdStorage": "1Gi",
-        "etcdStorageClass": "",
-    },
-    "fixed-snapshot-settings": {"snapshotStorage": "5Gi", "snapshotStorageClass": ""},
-}
 
 
 def test_first_deployment_remembers_fixed_settings(run):

@@ -72,7 +72,8 @@ def test_backup_requests_the_scratch_that_it_needs(storage):
 
 def test_documented_transform_reaches_every_pod(tmp_path):
     [example] = [block for block in blocks(ROOT / "docs/pulumi.md", "In a program of yours") if "transforms" in block]
-    (tmp_path / "__main__.py").write_text(example.replace('NAME"', 'shop", "platform": "linux/amd64"'))
+    example = example.replace('NAME"', 'shop", "platform": "linux/amd64"').replace("HASH", "ab" * 32)
+    (tmp_path / "__main__.py").write_text(example)
 
     templates = pod_templates(run_program({}, program=tmp_path)).values()
 

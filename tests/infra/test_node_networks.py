@@ -2,19 +2,9 @@ import re
 
 import pytest
 
-from tests.ops.clusters import check_cluster, cluster, dev, node
+from tests.ops.clusters import check_cluster, dev, nodes_with
 
 FLANNEL = "flannel.alpha.coreos.com/backend-type"
-
-
-def nodes_with(annotations):
-    """Return a cluster of three nodes with IPv4 and IPv6. In the annotations' values, {} is the node's number."""
-    nodes = [node(f"node{number}", podCIDRs=[f"10.42.{number}.0/24", f"fd42:{number}::/64"]) for number in (1, 2, 3)]
-    for number, each in enumerate(nodes, start=1):
-        each["metadata"]["annotations"] = {key: value.format(number) for key, value in annotations.items()}
-        addresses = [("ExternalIP", f"192.0.2.{number}"), ("InternalIP", f"10.0.0.{number}"), ("InternalIP", "fd00::1")]
-        each["status"]["addresses"] = [{"type": type_, "address": address} for type_, address in addresses]
-    return cluster(*nodes)
 
 
 @pytest.mark.parametrize(

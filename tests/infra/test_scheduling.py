@@ -5,8 +5,8 @@ from unittest.mock import Mock
 import pytest
 
 from ha_counter.checks import scheduling
+from ha_counter.errors import CommandError
 from ha_counter.nodes import ZONE
-from ha_counter.objects import ClusterError
 from tests.ops.clusters import check_cluster, cluster, dev, node, problems
 from tests.tools.in_memory_kube import claim
 
@@ -103,7 +103,7 @@ def test_volume_on_excluded_nodes_is_reported():
 
 
 def test_user_without_access_to_volumes_can_deploy(monkeypatch):
-    monkeypatch.setattr(scheduling, "volume_of", Mock(side_effect=ClusterError("forbidden")))
+    monkeypatch.setattr(scheduling, "volume_of", Mock(side_effect=CommandError("forbidden")))
 
     assert check_cluster(dev(spread="zones"), cluster(*nodes_in("abc"))) == []
 

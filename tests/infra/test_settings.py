@@ -5,18 +5,10 @@ import pulumi
 import pytest
 
 from ha_counter.settings import add_defaults
+from tests.infra.component import problems_of
 from tests.infra.configs import dev_config
 from tests.infra.program_run import run_program
 from tools.errors import CommandError
-
-REQUIRED = {"namespace": "orders", "registry": "localhost:5000"}
-
-
-def problems_of(**changes):
-    """Return the problems that are reported for these settings."""
-    with pytest.raises(pulumi.RunError) as error:
-        add_defaults({**REQUIRED, **changes})
-    return [line.strip() for line in str(error.value).splitlines()[1:]]
 
 
 @pytest.mark.parametrize(

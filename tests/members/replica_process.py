@@ -9,7 +9,7 @@ from pathlib import Path
 
 import requests
 
-from tests.app.test_settings import COUNTER
+from tests.app.environments import COUNTER
 from tests.members.cluster import Cluster, wait_until
 from tests.ports import unused_port
 

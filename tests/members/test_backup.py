@@ -219,7 +219,7 @@ def test_restore_names_the_counters_that_go_back(start_cluster, start_backup, mo
         words = ["restore", snapshot.name, "--count=back", "--yes", "--context=prod", f"--namespace={NAMESPACE}"]
         result = CliRunner().invoke(main, words, catch_exceptions=False)
 
-    assert result.stderr.splitlines()[:13] == [
+    assert result.stderr.splitlines()[1:14] == [
         f"These counters in namespace {NAMESPACE} of context prod are ahead of the snapshot:",
         "  added             5 now,   0 there",
         "  credit-notes    351 now, 311 there",
@@ -227,4 +227,5 @@ def test_restore_names_the_counters_that_go_back(start_cluster, start_backup, mo
         "  and 1,001 more",
         "The counters go back, and what was counted since then is lost.",
     ]
-    assert result.stdout == "restored: epoch 2, count 0, named counters 30002\n"
+    assert result.stdout.startswith("restored: epoch 2\nThese counters are there now:\n  added ")
+    assert result.stdout.endswith("  and 29,992 more\n")

@@ -13,7 +13,7 @@ import pytest
 
 from tests.docs.pages import ROOT, blocks
 from tests.members.cluster import TIMEOUT, wait_until
-from tests.members.test_run import running
+from tests.members.local_run import running
 from tests.ports import unused_port, unused_ports
 
 PAGE = ROOT / "docs" / "from-a-simple-counter.md"

@@ -23,9 +23,9 @@ from etcd.operations import put
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.docs.pages import ROOT, blocks
 from tests.members.cluster import TIMEOUT, Cluster, wait_until
+from tests.members.local_run import running
 from tests.members.proxy import Proxy
 from tests.members.replica_process import replica_process
-from tests.members.test_run import running
 from tests.ports import unused_port
 
 PAGE = ROOT / "docs" / "numbers.md"

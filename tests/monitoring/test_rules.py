@@ -4,10 +4,8 @@ alerts.yaml defines when each alert fires.
 """
 
 import re
-import shutil
 from pathlib import Path
 
-import pytest
 import yaml
 from prometheus_client import CollectorRegistry, generate_latest
 
@@ -16,14 +14,11 @@ import controller.metrics
 from counter.protocol.inbox import IncrementFailure
 from etcd.client import EtcdClient
 from etcd.endpoints import Endpoint
-from tests.docs.pages import ROOT
-from tests.docs.test_links import leads_somewhere
+from tests.docs.pages import ROOT, leads_somewhere
+from tests.monitoring.files import DASHBOARD, needs_promtool
 from tests.monitoring.promtool import RULES, promtool_errors
 
-DASHBOARD = ROOT / "monitoring" / "dashboard.json"
 ALERT_TESTS = Path(__file__).parent / "alerts.yaml"
-
-needs_promtool = pytest.mark.skipif(shutil.which("promtool") is None, reason="`make promtool` installs promtool")
 
 
 def rules():

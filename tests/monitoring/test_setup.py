@@ -9,8 +9,8 @@ import yaml
 
 from ha_counter.shared import labels
 from tests.docs.pages import ROOT, blocks
-from tests.monitoring.promtool import promtool_errors
-from tests.monitoring.test_rules import DASHBOARD, RULES, needs_promtool
+from tests.monitoring.files import DASHBOARD, needs_promtool
+from tests.monitoring.promtool import RULES, promtool_errors
 
 PAGE = ROOT / "docs" / "monitoring.md"
 

@@ -5,6 +5,7 @@ import pytest
 
 from ha_counter.checks import prerequisites
 from ha_counter.nodes import ZONE
+from ha_counter.objects import PART_OF, members_config, stateful_set
 from ha_counter.settings import from_config
 from ops import stack_config
 from ops.target import Target
@@ -60,3 +61,38 @@ def problems(config, kube):
     with pytest.raises(pulumi.RunError) as error:
         check_cluster(config, kube)
     return [line.strip() for line in str(error.value).splitlines()[1:]]
+
+
+def nodes_with(annotations):
+    """Return a cluster of three nodes with IPv4 and IPv6. In the annotations' values, {} is the node's number."""
+    nodes = [node(f"node{number}", podCIDRs=[f"10.42.{number}.0/24", f"fd42:{number}::/64"]) for number in (1, 2, 3)]
+    for number, each in enumerate(nodes, start=1):
+        each["metadata"]["annotations"] = {key: value.format(number) for key, value in annotations.items()}
+        addresses = [("ExternalIP", f"192.0.2.{number}"), ("InternalIP", f"10.0.0.{number}"), ("InternalIP", "fd00::1")]
+        each["status"]["addresses"] = [{"type": type_, "address": address} for type_, address in addresses]
+    return cluster(*nodes)
+
+
+def deployed(nodes, member_nodes, **pod_spec):
+    """Return a cluster with ready members. A node's name is its zone and a number, or only a number."""
+    members, size = member_nodes.split(), len(member_nodes.split())
+    live = stateful_set("ha-counter") | {
+        "spec": {"replicas": size, "template": {"spec": pod_spec}},
+        "status": {"observedGeneration": 1, "replicas": size, "updatedReplicas": size, "readyReplicas": size},
+    }
+    live["metadata"]["generation"] = 1
+    metadata = {"namespace": "ha-counter", "labels": {"app.kubernetes.io/name": "etcd", **PART_OF}}
+    return cluster(
+        live,
+        members_config("ha-counter") | {"data": {"members": str(size)}},
+        *(node(name, zone=name[:-1]) for name in nodes.split()),
+        *(
+            {
+                "apiVersion": "v1",
+                "kind": "Pod",
+                "metadata": {**metadata, "name": f"etcd-{number}"},
+                "spec": {"nodeName": name},
+            }
+            for number, name in enumerate(members)
+        ),
+    )

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.docs.test_commands import TARGETS, VARIABLES
+from tests.docs.makefile import TARGETS, VARIABLES
 
 MAKEFILE = Path(__file__).parents[2] / "Makefile"
 
@@ -24,12 +24,14 @@ def test_make_variable_reaches_programs_as_one_word(tmp_path):
     words = program_arguments(tmp_path, TARGETS - {"help", "lint", "test"}, values)
 
     special_words = {word for word in words if "§" in word}
-    assert {word.partition("=")[2] for word in special_words if word.startswith("--")} == set(values.values())
+    assert {word.partition("=")[2] or word for word in special_words if word.startswith(("--", *values))} == {
+        *values.values()
+    }
 
 
 def test_programs_can_import_their_modules():
     programs = re.findall(
-        r"^\t@\$\(PYTHON\) -m ((?:ops|local|tools|tour|bench|chaos)[\w.]*)", MAKEFILE.read_text(), re.M
+        r"(?:^\t@|:= )\$\(PYTHON\) -m ((?:ops|local|tools|tour|bench|chaos)[\w.]*)", MAKEFILE.read_text(), re.M
     )
     command = [sys.executable, "-c", "import runpy, sys; [*map(runpy.run_module, sys.argv[1:])]", *set(programs)]
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}

@@ -170,7 +170,7 @@ def test_previous_module_names_still_work(name):
     help_text = subprocess.check_output(
         [sys.executable, "-m", f"local.{name}", "--help"], cwd=PROJECT_FOLDER, text=True
     )
-    assert help_text.startswith("usage: python -m ops.")
+    assert help_text.startswith("usage: python -m ")
 
 
 # The diagrams.

@@ -22,7 +22,7 @@ from ops.pulumi_cli import PulumiCli
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
 from tests.cli.deployed.fake_deployment import FakeDeployment
 from tests.local.conftest import is_reserved
-from tests.ops.terminal import answer_questions
+from tests.terminal import answer_questions
 from tests.tools.in_memory_kube import InMemoryKube, claim
 from tools.errors import CommandError
 
@@ -601,7 +601,7 @@ def test_ctrl_d_answers_no(command, kube, monkeypatch, capsys):
     monkeypatch.setattr(sys, "stdin", terminal)
 
     assert command("destroy", "--context=kind") == 1
-    assert capsys.readouterr().err == "error: nothing was changed\n"
+    assert capsys.readouterr().err.endswith("[y/N] \nerror: nothing was changed\n")
     assert kube.deleted == []
 
 

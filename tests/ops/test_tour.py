@@ -46,7 +46,7 @@ def test_tour_without_deployment_fails_at_once(monkeypatch, capsys):
     monkeypatch.setattr(sys, "argv", ["tour", "--cluster=e2e", "--yes"])
 
     assert tour.main() == 1
-    assert "no counter is deployed in namespace ha-counter: run `make up` to deploy one" in capsys.readouterr().err
+    assert "no counter is deployed in namespace ha-counter: run `pulumi up` to deploy one" in capsys.readouterr().err
 
 
 @pytest.fixture

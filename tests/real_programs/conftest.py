@@ -1,4 +1,4 @@
-"""Tests with the real Pulumi CLI and the real kind, from conda-forge. They need neither a cluster nor root."""
+"""Tests with the real Pulumi CLI, kind and kubectl, from conda-forge. They need neither a cluster nor root."""
 
 import os
 import sysconfig
@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from local.cluster import binaries
 from ops import pulumi_cli, stack_config
 from tests.command_fixtures import *  # noqa: F403
 from tests.real_programs.pulumi_project import PROGRAM, PROJECT_FILE, Project
@@ -30,6 +31,11 @@ def _programs_of(*packages):
 @pytest.fixture(scope="session")
 def kind_program():
     return _programs_of("kubernetes-kind") / "kind"
+
+
+@pytest.fixture(scope="session")
+def kubectl_program():
+    return _programs_of(*binaries.KUBERNETES) / "kubectl"
 
 
 @pytest.fixture(scope="session", params=["pinned", pytest.param("installed", marks=pytest.mark.long)])

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from ha_counter.kubeconfig import kubeconfig_entries
+from ha_counter.kubeconfig import contexts_of
 from ops import kind
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
 from tests.app.identities import Identities
@@ -93,7 +93,7 @@ def test_kubeconfig_in_home_gets_the_context(docker, home, monkeypatch, has_clus
 
     kind.up("kind-try", "~/clusters")
 
-    assert [*kubeconfig_entries(str(home / "clusters"), "context")] == ["kind-try"]
+    assert [*contexts_of(str(home / "clusters"))] == ["kind-try"]
     assert not Path("~").exists()
     assert not (home / ".kube").exists(), "the user's current context must stay"
 

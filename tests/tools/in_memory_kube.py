@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from types import SimpleNamespace
 from typing import Any
 
+from ha_counter.kubeconfig import Context
 from tools.errors import CommandError
 from tools.kube.kube import Kube, Object, describe
 
@@ -28,6 +29,7 @@ class InMemoryKube(Kube):
     """
 
     def __init__(self) -> None:
+        self.context = Context("prod", "", {}, {})
         self.applied: list[str] = []  # all objects that were applied, in this order
         self.deleted: list[str] = []
         self.refuses: dict[str, str] = {}  # an object -> why the server rejects it
@@ -39,6 +41,9 @@ class InMemoryKube(Kube):
         self._versions = itertools.count(1)
         self._seconds = 0
         self._lock = threading.RLock()
+
+    def kinds(self, api_version: str) -> dict[str, Object]:
+        return {}
 
     def get(self, wanted: Object) -> Object | None:
         with self._lock:

@@ -12,7 +12,7 @@ from ops import commands, stack
         (stack.main, "destroy --context=prod old"),
         (stack.main, "up --yes"),
         (stack.main, "destroy --cont=prod"),
-        (commands.main, "restore --empt"),
+        (commands.main, "--cont=prod restore"),
     ],
 )
 def test_unexpected_argument_ends_program(program, arguments, monkeypatch, capsys):

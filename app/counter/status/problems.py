@@ -58,13 +58,13 @@ def of_certificates(authority_end: float, ends: Mapping[str, float], now: float)
     ending = {owner: end for owner, end in ends.items() if end < now + _CERTIFICATE_NOTICE}
     if expired := [owner for owner, end in ending.items() if end < now]:
         yield f"Certificates have expired: those of {', '.join(expired)}."
-        yield "Run `make up` or `pulumi up`, and restart no pod until then, because it could not connect again."
+        yield "Run `pulumi up`, and restart no pod until then, because it could not connect again."
     elif authority_end < now + _CERTIFICATE_NOTICE:
         yield f"The certificate authority expires on {_day(authority_end)}. Replace it before that."
-        yield "Run `make rotate`, or the three `pulumi up` in docs/security.md#certificates."
+        yield "Run the three `pulumi up` in docs/security.md#certificates."
     elif ending:
         yield f"Certificates expire from {_day(min(ending.values()))} on: those of {', '.join(ending)}."
-        yield "Run `make up` or `pulumi up` before that."
+        yield "Run `pulumi up` before that."
 
 
 def _day(timestamp: float) -> str:

@@ -12,9 +12,12 @@ import pulumi
 from ha_counter import placement
 from ha_counter.checks.neighbors import describe_foreign_objects
 from ha_counter.checks.prerequisites import check_cluster
-from ha_counter.objects import Cluster, ClusterError, Object, namespace_object, record_object
+from ha_counter.errors import CommandError
+from ha_counter.kube import Cluster, Object
+from ha_counter.kubeconfig import contexts_of
+from ha_counter.objects import namespace_object, record_object
 from ha_counter.ownership import UNKNOWN_OWNER, describe_conflict, find_owner, own_name
-from ha_counter.settings import HaCounterArgs
+from ha_counter.settings import Settings
 
 # The annotation of the namespaces that the program has created. By default, Pulumi uses a random field manager for each
 # object. With this fixed one, `make destroy` recognizes our namespaces, and a stack that takes over the namespace of an
@@ -44,28 +47,26 @@ class Inspection:
     problems_of_new_stack: tuple[str, ...] = ()
 
 
-def inspect_cluster(all_settings: HaCounterArgs) -> Inspection:
+def inspect_cluster(all_settings: Settings) -> Inspection:
     """Ask the cluster, and log its warnings. Raises pulumi.RunError if the deployment must not begin.
 
     If the cluster can't be asked, as behind some proxies, there is a warning. Running workloads are still safe then,
     because Pulumi refuses to create objects that exist.
     """
-    from ha_counter.kubeconfig import ClusterReader, kubeconfig_entries  # only here: it takes a second
-
-    settings = cast(HaCounterArgs, {name: cast(Mapping[str, object], all_settings)[name] for name in _INSPECTED})
+    settings = cast(Settings, {name: cast(Mapping[str, object], all_settings)[name] for name in _INSPECTED})
     context, namespace = settings["context"], settings["namespace"]
     try:
-        contexts = kubeconfig_entries(settings["kubeconfig"], "context")
-    except Exception as error:
-        raise pulumi.RunError(f"kubeconfig can't be read: {error}") from None
+        contexts = contexts_of(settings["kubeconfig"])
+    except CommandError as error:
+        raise pulumi.RunError(str(error)) from None
     if not contexts:
         return Inspection()  # `make render` has no cluster
     if context and context not in contexts:
         return Inspection(problems_of_new_stack=(f"context is {context!r}: the kubeconfig has {', '.join(contexts)}",))
     try:
-        cluster = ClusterReader(settings["kubeconfig"], context)
+        cluster = Cluster(context, settings["kubeconfig"])
         inspection = _inspect_namespaces(cluster, settings)
-    except ClusterError as error:
+    except CommandError as error:
         pulumi.log.warn(
             f"Context {context!r} can't be asked whether another stack owns the namespace {namespace}, or others use "
             f"it. So nothing is checked, and the namespace gets no Pod Security labels. ({error})"
@@ -74,23 +75,21 @@ def inspect_cluster(all_settings: HaCounterArgs) -> Inspection:
     try:
         for warning in check_cluster(cluster, settings):
             pulumi.log.warn(warning)
-    except ClusterError as error:
+    except CommandError as error:
         pulumi.log.warn(f"Context {context!r} can't be asked whether its nodes and storage are suitable. ({error})")
     return inspection
 
 
-def warn_about_placement(settings: HaCounterArgs) -> None:
+def warn_about_placement(settings: Settings) -> None:
     """Warn if one zone or node has the quorum, and the cluster allows a better placement."""
-    from ha_counter.kubeconfig import ClusterReader
-
     kubeconfig, context, namespace = settings["kubeconfig"], settings["context"], settings["namespace"]
-    with suppress(ClusterError):  # the inspection has warned already
+    with suppress(CommandError):  # the inspection has warned already
         move_command = partial(placement.move_command, context, namespace)
-        for problem in placement.problems(ClusterReader(kubeconfig, context), namespace, move_command):
+        for problem in placement.problems(Cluster(context, kubeconfig), namespace, move_command):
             pulumi.log.warn(problem)
 
 
-def _inspect_namespaces(cluster: Cluster, settings: HaCounterArgs) -> Inspection:
+def _inspect_namespaces(cluster: Cluster, settings: Settings) -> Inspection:
     namespace, context, snapshot_volume = settings["namespace"], settings["context"], settings["snapshot_volume"]
     suffixes = ("", "-nfs") if snapshot_volume == "server" else ("",)
     existing = {

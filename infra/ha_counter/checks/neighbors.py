@@ -3,7 +3,8 @@
 from collections.abc import Iterator, Sequence
 
 from ha_counter.endpoints import MEMBER_NAMES
-from ha_counter.objects import Cluster, Object, is_part_of_counter, named, record_object
+from ha_counter.kube import Cluster, Object
+from ha_counter.objects import is_part_of_counter, named, record_object
 from ha_counter.ownership import OWNER_ANNOTATION
 from ha_counter.settings import MAX_MEMBERS
 from ha_counter.shared import Workload

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 
 from ha_counter.nodes import Node
-from ha_counter.settings import HaCounterArgs
+from ha_counter.settings import Settings
 
 # With these backends, flannel gives a node's tunnel the first address of the node's pod network, like 10.42.1.0
 # (vxlan, ipip and wireguard in flannel's pkg/backend).
@@ -16,7 +16,7 @@ _FLANNEL_TUNNELS = ("vxlan", "ipip", "wireguard")
 _CALICO_TUNNEL = re.compile(r"projectcalico\.org/IPv[46](IPIPTunnel|VXLANTunnel|WireguardInterface)Addr")
 
 
-def warnings(settings: HaCounterArgs, nodes: Sequence[Node]) -> Iterator[str]:
+def warnings(settings: Settings, nodes: Sequence[Node]) -> Iterator[str]:
     """Yield a warning if nodes would reach the NFS server from addresses that `nodeNetworks` lacks."""
     if settings["snapshot_volume"] != "server" or not settings["node_networks"] or len(nodes) < 2:
         return  # a node always reaches its own pods

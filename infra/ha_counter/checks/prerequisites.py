@@ -7,8 +7,9 @@ import pulumi
 
 from ha_counter.checks import node_networks, scheduling
 from ha_counter.images import loader_command
-from ha_counter.objects import Cluster, Object, member_count, stateful_set, volume_claims
-from ha_counter.settings import HaCounterArgs
+from ha_counter.kube import Cluster, Object
+from ha_counter.objects import member_count, stateful_set, volume_claims
+from ha_counter.settings import Settings
 
 DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
 
@@ -31,7 +32,7 @@ _AUTO_MODE_DRIVER = "ebs.csi.eks.amazonaws.com"
 _SYSTEMS_WITHOUT_NFS = ("Bottlerocket", "K3s")
 
 
-def check_cluster(cluster: Cluster, settings: HaCounterArgs) -> list[str]:
+def check_cluster(cluster: Cluster, settings: Settings) -> list[str]:
     """Return warnings about problems that do not prevent the deployment.
 
     Raises pulumi.RunError with all problems that do, and what to do about each.
@@ -57,7 +58,7 @@ def check_cluster(cluster: Cluster, settings: HaCounterArgs) -> list[str]:
     ]
 
 
-def _storage_problems(settings: HaCounterArgs, cluster: Cluster, drivers: set[str]) -> Iterator[str]:
+def _storage_problems(settings: Settings, cluster: Cluster, drivers: set[str]) -> Iterator[str]:
     """Yield a problem for each missing StorageClass of a volume that does not exist yet.
 
     Volumes would wait for it forever, and a stack does not allow another class once it is deployed.
@@ -79,7 +80,7 @@ def _storage_problems(settings: HaCounterArgs, cluster: Cluster, drivers: set[st
             yield f"storage: no StorageClass with a driver is the default; set {key} to one of {sorted(classes)}"
 
 
-def _needed_classes(settings: HaCounterArgs, cluster: Cluster) -> Iterator[tuple[str, str]]:
+def _needed_classes(settings: Settings, cluster: Cluster) -> Iterator[tuple[str, str]]:
     """Yield the key and the value of each StorageClass whose volumes have yet to be made."""
 
     def has_volumes(namespace: str, workload: str) -> bool:
@@ -94,7 +95,7 @@ def _needed_classes(settings: HaCounterArgs, cluster: Cluster) -> Iterator[tuple
         yield "snapshotStorageClass", settings["snapshot_storage_class"]
 
 
-def _nfs_problems(settings: HaCounterArgs, nodes: list[Object], drivers: set[str]) -> Iterator[str]:
+def _nfs_problems(settings: Settings, nodes: list[Object], drivers: set[str]) -> Iterator[str]:
     """Yield a problem if no node can mount NFS. Backup would wait for its volume forever, and members for backup."""
     systems = {node["status"]["nodeInfo"]["osImage"] for node in nodes}
     if not nodes and _AUTO_MODE_DRIVER in drivers:
@@ -103,7 +104,7 @@ def _nfs_problems(settings: HaCounterArgs, nodes: list[Object], drivers: set[str
         yield f"nodes: {', '.join(sorted(systems))} can't mount NFS; set snapshotVolume to claim"
 
 
-def _nfs_client_warnings(settings: HaCounterArgs, cluster: Cluster, nodes: list[Object]) -> Iterator[str]:
+def _nfs_client_warnings(settings: Settings, cluster: Cluster, nodes: list[Object]) -> Iterator[str]:
     """Yield a warning if nodes may lack an NFS client, unless the stack already runs.
 
     k3s and RKE2 use the machine's own client, and many systems come without one.
@@ -117,11 +118,11 @@ def _nfs_client_warnings(settings: HaCounterArgs, cluster: Cluster, nodes: list[
         )
 
 
-def _mounts_nfs(settings: HaCounterArgs) -> bool:
+def _mounts_nfs(settings: Settings) -> bool:
     return settings["snapshot_volume"] in ("server", "export")
 
 
-def _priority_problems(settings: HaCounterArgs, cluster: Cluster) -> Iterator[str]:
+def _priority_problems(settings: Settings, cluster: Cluster) -> Iterator[str]:
     """Yield a problem if the PriorityClass is missing. An update would delete pods whose successors are rejected."""
     if name := settings["priority_class_name"]:
         names = sorted(each["metadata"]["name"] for each in cluster.list("scheduling.k8s.io/v1", "PriorityClass"))
@@ -129,7 +130,7 @@ def _priority_problems(settings: HaCounterArgs, cluster: Cluster) -> Iterator[st
             yield f"priority: there is no PriorityClass {name!r}; create it, or set priorityClassName to one of {names}"
 
 
-def _delivery_problems(settings: HaCounterArgs) -> Iterator[str]:
+def _delivery_problems(settings: Settings) -> Iterator[str]:
     """Yield a problem if images can't be loaded into the cluster. A build would show it only after minutes."""
     if settings["image_delivery"] == "load":
         try:
@@ -138,7 +139,7 @@ def _delivery_problems(settings: HaCounterArgs) -> Iterator[str]:
             yield f"images: {error}"
 
 
-def _member_problems(settings: HaCounterArgs, cluster: Cluster) -> Iterator[str]:
+def _member_problems(settings: Settings, cluster: Cluster) -> Iterator[str]:
     """Yield a problem if the number of members has changed since the deployment was taken down.
 
     The newest increments may be on any of their volumes, so all members must come back.

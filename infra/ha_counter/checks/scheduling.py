@@ -5,21 +5,23 @@ from contextlib import suppress
 from functools import partial
 
 from ha_counter import placement
+from ha_counter.errors import CommandError
+from ha_counter.kube import Cluster
 from ha_counter.nodes import HOSTNAME, ZONE, Node, NodeFilter, labels_of, member_limits, parse_filter
-from ha_counter.objects import Cluster, ClusterError, named
+from ha_counter.objects import named
 from ha_counter.platform import node_selector
-from ha_counter.settings import HaCounterArgs
+from ha_counter.settings import Settings
 from ha_counter.volumes import Volume, volume_of
 
 
-def node_filter(settings: HaCounterArgs) -> NodeFilter:
+def node_filter(settings: Settings) -> NodeFilter:
     """Return the filter that all pods get with these settings."""
     configured = parse_filter(settings["node_selector"], settings["tolerations"])
     platform_labels = node_selector(settings["platform"]) if settings["platform"] else {}
     return NodeFilter({**platform_labels, **configured.labels}, configured.tolerations)
 
 
-def check(cluster: Cluster, settings: HaCounterArgs, nodes: Sequence[Node]) -> tuple[list[str], list[str]]:
+def check(cluster: Cluster, settings: Settings, nodes: Sequence[Node]) -> tuple[list[str], list[str]]:
     """Return the problems that prevent the deployment, and warnings. `nodes` are all of the cluster's.
 
     A lack of nodes is only a warning where the cluster may add them for pending pods.
@@ -54,12 +56,12 @@ def _makes_nodes_on_demand(nodes: Sequence[Node]) -> bool:
 
 def _has_autoscaler(cluster: Cluster) -> bool:
     """Return whether cluster-autoscaler runs. It adds nodes to a pool for pending pods, even to one that has none."""
-    with suppress(ClusterError):  # the user may not read that namespace
+    with suppress(CommandError):  # the user may not read that namespace
         return cluster.get(named("ConfigMap", "kube-system", "cluster-autoscaler-status")) is not None
     return False
 
 
-def _too_few_nodes(settings: HaCounterArgs, usable: Sequence[Node]) -> Iterator[str]:
+def _too_few_nodes(settings: Settings, usable: Sequence[Node]) -> Iterator[str]:
     members = settings["etcd_members"]
     if settings["spread"] == "required" and members > len(usable):
         yield (
@@ -68,7 +70,7 @@ def _too_few_nodes(settings: HaCounterArgs, usable: Sequence[Node]) -> Iterator[
         )
 
 
-def _no_suitable_nodes(settings: HaCounterArgs, usable: Sequence[Node]) -> Iterator[str]:
+def _no_suitable_nodes(settings: Settings, usable: Sequence[Node]) -> Iterator[str]:
     members = settings["etcd_members"]
     if settings["node_selector"] and not usable:
         yield (
@@ -83,7 +85,7 @@ def _no_suitable_nodes(settings: HaCounterArgs, usable: Sequence[Node]) -> Itera
         )
 
 
-def _volumes(cluster: Cluster, settings: HaCounterArgs) -> tuple[dict[int, Volume], dict[str, Volume]]:
+def _volumes(cluster: Cluster, settings: Settings) -> tuple[dict[int, Volume], dict[str, Volume]]:
     """Return the existing volumes that pods will use: the members' by number, and the snapshots' by claim."""
     namespace = settings["namespace"]
     snapshot_claims = {
@@ -91,7 +93,7 @@ def _volumes(cluster: Cluster, settings: HaCounterArgs) -> tuple[dict[int, Volum
         "claim": {settings["snapshot_claim"] or "data-etcd-backup-0": namespace},
     }.get(settings["snapshot_volume"], {})
     members, snapshots = {}, {}
-    with suppress(ClusterError):  # the user may not read volumes, which belong to no namespace
+    with suppress(CommandError):  # the user may not read volumes, which belong to no namespace
         for member in range(settings["etcd_members"]):
             if volume := volume_of(cluster, namespace, f"data-etcd-{member}"):
                 members[member] = volume
@@ -101,7 +103,7 @@ def _volumes(cluster: Cluster, settings: HaCounterArgs) -> tuple[dict[int, Volum
     return members, snapshots
 
 
-def _crowded_volumes(settings: HaCounterArgs, volumes: Mapping[int, Volume], nodes: Sequence[Node]) -> Iterator[str]:
+def _crowded_volumes(settings: Settings, volumes: Mapping[int, Volume], nodes: Sequence[Node]) -> Iterator[str]:
     """Yield a problem if volumes keep more members in one zone or on one node than `spread` allows."""
     spread = settings["spread"]
     for label, limit in member_limits(spread, settings["etcd_members"]).items():
@@ -120,7 +122,7 @@ def _crowded_volumes(settings: HaCounterArgs, volumes: Mapping[int, Volume], nod
 
 
 def _excluded_volumes(
-    settings: HaCounterArgs, members: Mapping[int, Volume], snapshots: Mapping[str, Volume], nodes: Sequence[Node]
+    settings: Settings, members: Mapping[int, Volume], snapshots: Mapping[str, Volume], nodes: Sequence[Node]
 ) -> Iterator[str]:
     """Yield a problem for each volume that only nodes can use on which pods may not run.
 

@@ -6,7 +6,7 @@ from member import command
 from member.command import FirstMember
 from member.settings import MemberSettings
 from service.environment import parse_environment
-from tests.app.test_settings import MEMBER
+from tests.app.environments import MEMBER
 
 
 def test_member_with_identity_requires_tls_everywhere(identities):

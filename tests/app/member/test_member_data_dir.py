@@ -8,21 +8,12 @@ import pytest
 
 from member.data_dir import DataDir, database_in, epoch_of, revision_in
 from service import files
+from tests.app.member.data_dirs import fill_data_dir
 
 
 @pytest.fixture
 def data_dir(tmp_path):
     return DataDir(tmp_path / "data")
-
-
-def fill_data_dir(path, epoch=None):
-    """Make a data dir look as if etcd had used it."""
-    wal_file = path / "member" / "wal" / "0.wal"
-    wal_file.parent.mkdir(parents=True)
-    wal_file.touch()
-    if epoch is not None:
-        # With the fields that earlier releases wrote.
-        (path / "marker").write_text(json.dumps({"epoch": epoch, "life": 1, "state": "started"}))
 
 
 def test_new_volume_has_no_data(data_dir):

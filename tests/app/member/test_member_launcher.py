@@ -24,9 +24,9 @@ from member.messages import (
 from member.settings import MemberSettings
 from member.standalone_etcd import BadDataError, DataOperationError
 from service.environment import parse_environment
+from tests.app.environments import MEMBER
 from tests.app.fake_http_server import Answer
-from tests.app.member.test_member_data_dir import fill_data_dir
-from tests.app.test_settings import MEMBER
+from tests.app.member.data_dirs import fill_data_dir
 
 
 @pytest.fixture(autouse=True)

@@ -8,8 +8,8 @@ from member import pre_stop
 from member.pre_stop import request_snapshot, wait_for_permission
 from member.settings import MemberSettings
 from service.environment import parse_environment
+from tests.app.environments import MEMBER
 from tests.app.fake_http_server import Answer, json_answer
-from tests.app.test_settings import MEMBER
 
 SNAPSHOT_REQUEST = "POST /snapshots?reason=stop&leader=etcd12"
 STOP_REQUEST = "POST /members/12/stop?pod=a"

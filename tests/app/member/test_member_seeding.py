@@ -11,10 +11,10 @@ from member.messages import OWN_DATA, Begin
 from member.settings import MemberSettings
 from member.standalone_etcd import DataOperationError
 from service.environment import parse_environment
+from tests.app.environments import MEMBER
 from tests.app.fake_http_server import Answer
 from tests.app.member import etcd_calls
-from tests.app.member.test_member_data_dir import fill_data_dir
-from tests.app.test_settings import MEMBER
+from tests.app.member.data_dirs import fill_data_dir
 
 
 @pytest.mark.parametrize("back", [False, True])

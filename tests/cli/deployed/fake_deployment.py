@@ -86,3 +86,21 @@ def serve_backup(backup):
     server = create_server(create_app(backup), host="127.0.0.1", port=0)
     threading.Thread(target=server.run, daemon=True).start()
     return server.effective_port
+
+
+HEALTHY = {
+    "count": 13164,
+    "epoch": 1,
+    "troubles": [],
+    "rates": [[10.0, 80.0], [5.0, 26.4]],
+    "replicas": [
+        {"pod": "counter-deployment-855ccd599-7tjv2", "node": "node2", "share": 0.6},
+        {"pod": "counter-deployment-855ccd599-gpsxz", "node": "node1", "share": 0.4},
+    ],
+    "members": [
+        {"name": "etcd-0", "votes": True, "leads": True, "revision": 9},
+        {"name": "etcd-1", "votes": True, "leads": False, "revision": 9},
+    ],
+    "backup": {"snapshot_age": 4.2, "log_lag": 0.91},
+    "release": "1.0.0",
+}

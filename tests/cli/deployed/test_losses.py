@@ -7,7 +7,7 @@ import pytest
 from cli.deployed import totals
 from cli.deployed.losses import describe_current, describe_difference
 from cli.deployed.totals import Totals
-from cli.deployment import KubeconfigDeployment
+from cli.deployment import Deployment
 from tests.app.fake_http_server import FakeHttpServer, json_answer
 from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment
 
@@ -27,7 +27,7 @@ def deploy():
             if count is not None:
                 replica = stack.enter_context(FakeHttpServer({"GET /fetch": json_answer({"value": count})}))
                 kube.add_pod("counter", replica.port)
-            return KubeconfigDeployment(kube, "", "prod", NAMESPACE)
+            return Deployment(kube, NAMESPACE)
 
         yield deploy
 

@@ -78,7 +78,8 @@ def run_isolated(call):
     """Call a function without the state of previous runs, which Pulumi keeps in context variables."""
 
     def without_outputs():
-        SETTINGS.outputs = set()  # all contexts share its default value, which keeps outputs of failed runs
+        # All contexts share its default value, which keeps outputs of failed runs. Its type depends on the version.
+        SETTINGS.outputs = type(SETTINGS.outputs)()
         return call()
 
     return Context().run(without_outputs)

@@ -6,10 +6,9 @@ import socket
 import pytest
 import yaml
 
-from ha_counter import kubeconfig
+from ha_counter import connection
 from tests.api_server import eks_server, write_kubeconfig
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
-from tests.ports import unused_port
 from tests.tools.in_memory_kube import InMemoryKube
 from tools import waiting
 from tools.errors import CommandError
@@ -25,7 +24,6 @@ def kind(name, plural, *, namespaced=True):
 
 
 DISCOVERY = {
-    "/version": {"kind": "Info", "gitVersion": "v1.34.4"},
     "/apis": {
         "kind": "APIGroupList",
         "groups": [
@@ -64,39 +62,9 @@ def server():
 @pytest.fixture
 def kube(server, tmp_path):
     client = Kube("test", write_kubeconfig(tmp_path, server.url))
+    client.kinds("v1"), client.kinds("apps/v1")
     server.requests.clear()
     return client
-
-
-def test_missing_context_is_named(tmp_path):
-    file = write_kubeconfig(tmp_path, "http://127.0.0.1:1")
-
-    with pytest.raises(CommandError, match=f"context 'other' can't be used from {file}"):
-        Kube("other", file)
-    with pytest.raises(CommandError, match=r"can't be used from KUBECONFIG or ~/\.kube/config"):
-        Kube("test", "")
-
-
-@pytest.mark.parametrize(
-    ("context", "command"),
-    [
-        ("kind-ha-counter", "`make up STACK=kind` makes it"),
-        ("kind-work", "`make up` with a stack whose `context` is kind-work makes it"),
-    ],
-)
-def test_deleted_kind_cluster_is_named(tmp_path, context, command):
-    with pytest.raises(CommandError) as error:
-        Kube(context, write_kubeconfig(tmp_path, "http://127.0.0.1:1"))
-
-    assert str(error.value).endswith(f": there is no such cluster; {command}")
-
-
-def test_stopped_kind_cluster_is_explained(tmp_path):
-    file = write_kubeconfig(tmp_path, f"http://127.0.0.1:{unused_port()}")
-    file.write_text(file.read_text().replace(": test", ": kind-ha-counter"))
-
-    with pytest.raises(CommandError, match="If the cluster is stopped, `make up STACK=kind` starts it"):
-        Kube("kind-ha-counter", file)
 
 
 def test_empty_kubeconfig_variable_selects_default_file(server, home, monkeypatch):
@@ -104,44 +72,50 @@ def test_empty_kubeconfig_variable_selects_default_file(server, home, monkeypatc
     write_kubeconfig(home, server.url).rename(home / ".kube" / "config")
     monkeypatch.setenv("KUBECONFIG", "")
 
-    Kube("test", "")
+    Kube("test", "").kinds("v1")
 
 
 def test_hanging_api_server_is_reported(tmp_path, monkeypatch):
-    monkeypatch.setattr(kubeconfig, "ANSWER_TIMEOUT", 0.01)
+    monkeypatch.setattr(connection, "ANSWER_TIMEOUT", 0.01)
     with socket.socket() as silent_server:
         silent_server.bind(("127.0.0.1", 0))
         silent_server.listen()
         address = f"http://127.0.0.1:{silent_server.getsockname()[1]}"
 
-        with pytest.raises(
-            CommandError, match=f"context 'test': the API server {address} does not answer: .*timed out"
-        ):
-            Kube("test", write_kubeconfig(tmp_path, address))
+        with pytest.raises(CommandError, match=f"context test: the API server {address} does not answer: .*timed out"):
+            Kube("test", write_kubeconfig(tmp_path, address)).kinds("v1")
 
 
-@pytest.mark.parametrize(
-    ("user", "advice"),
-    [
-        ({"token": "expired"}, "log in again"),
-        ({"exec": {"command": "no-aws", "apiVersion": "v1"}}, "log in again, or install the plugin no-aws"),
-    ],
-)
-def test_rejected_login_is_explained(tmp_path, user, advice):
-    with FakeHttpServer({"GET /version": Answer(b"{}", status=401)}) as server:
-        file = write_kubeconfig(tmp_path, server.url)
-        file.write_text(yaml.safe_dump({**yaml.safe_load(file.read_text()), "users": [{"name": "test", "user": user}]}))
+def test_rejected_login_is_explained(kube, server):
+    server.answers[f"GET {PATH}"] = Answer(b"{}", status=401)
 
-        with pytest.raises(CommandError) as error:
-            Kube("test", file)
+    with pytest.raises(CommandError, match=r"^context test: the cluster refuses the login; log in again$"):
+        kube.get(CONFIG_MAP)
 
-    assert str(error.value) == f"context 'test': the cluster refuses the login; {advice}"
+
+def test_missing_plugin_is_named(tmp_path):
+    file = write_kubeconfig(tmp_path, "https://127.0.0.1:1")
+    user = {"exec": {"command": "no-aws", "apiVersion": "v1"}}
+    file.write_text(yaml.safe_dump({**yaml.safe_load(file.read_text()), "users": [{"name": "test", "user": user}]}))
+
+    with pytest.raises(CommandError, match=r"Log in again, or install no-aws$"):
+        Kube("test", file)
+
+
+@pytest.mark.parametrize("status", [403, 404, 500, 503])
+def test_broken_api_group_stops_nothing(server, tmp_path, status):
+    server.answers |= {"GET /apis/apps/v1": Answer(status=status), f"GET {PATH}": json_answer(CONFIG_MAP)}
+    kube = Kube("test", write_kubeconfig(tmp_path, server.url))
+
+    assert kube.get(CONFIG_MAP) == CONFIG_MAP
+    assert server.requests == ["GET /api/v1", f"GET {PATH}"]
+    assert [*kube.list_all()] == []
 
 
 def test_proxy_is_not_used_for_loopback(server, tmp_path, monkeypatch):
     monkeypatch.setenv("HTTP_PROXY", "http://127.0.0.1:1")
 
-    Kube("test", write_kubeconfig(tmp_path, server.url))
+    Kube("test", write_kubeconfig(tmp_path, server.url)).kinds("v1")
 
 
 def test_kubeconfig_proxy_is_used_for_all_hosts(server, tmp_path, monkeypatch):
@@ -149,14 +123,14 @@ def test_kubeconfig_proxy_is_used_for_all_hosts(server, tmp_path, monkeypatch):
     monkeypatch.setenv("NO_PROXY", "127.0.0.1")
     server.answers = {f"GET http://127.0.0.1:1{path}": json_answer(listed) for path, listed in DISCOVERY.items()}
 
-    Kube("test", write_kubeconfig(tmp_path, "http://127.0.0.1:1", **{"proxy-url": server.url}))
+    Kube("test", write_kubeconfig(tmp_path, "http://127.0.0.1:1", **{"proxy-url": server.url})).kinds("v1")
 
 
 def test_authority_needs_no_key_identifier(tmp_path):
     with eks_server(tmp_path) as (server, authority):
         server.answers |= {f"GET {path}": json_answer(listed) for path, listed in DISCOVERY.items()}
 
-        Kube("test", write_kubeconfig(tmp_path, server.url, **{"certificate-authority": str(authority)}))
+        Kube("test", write_kubeconfig(tmp_path, server.url, **{"certificate-authority": str(authority)})).kinds("v1")
 
 
 def test_get_returns_object_or_none(kube, server):
@@ -168,7 +142,7 @@ def test_get_returns_object_or_none(kube, server):
 def test_unknown_kind_is_named(kube):
     thing = {"apiVersion": "example.com/v1", "kind": "Thing", "metadata": {"namespace": "app", "name": "one"}}
 
-    with pytest.raises(CommandError, match=r"Thing app/one: the cluster has no kind example\.com/v1 Thing"):
+    with pytest.raises(CommandError, match=r"context test: the cluster has no kind example\.com/v1 Thing"):
         kube.get(thing)
 
 
@@ -188,19 +162,10 @@ def test_rejected_request_raises_with_reason(kube, server, call, expected_reques
         call(kube)
 
 
-def test_missing_permission_comes_with_advice(kube, server):
-    server.answers["GET /api/v1/namespaces?labelSelector="] = Answer(
-        b'User "me" cannot list resource "namespaces"', 403
-    )
-
-    with pytest.raises(CommandError, match=r"cannot list resource .namespaces.; an administrator can do it, or apply"):
-        kube.list("v1", "Namespace")
-
-
 def test_incomplete_answer_is_reported(kube, server):
     server.answers[f"GET {PATH}"] = Answer(content_length=1)
 
-    with pytest.raises(CommandError, match=r"ConfigMap app/settings: the API server does not answer: "):
+    with pytest.raises(CommandError, match=r"ConfigMap app/settings: the API server .* does not answer: "):
         kube.get(CONFIG_MAP)
 
 
@@ -224,14 +189,15 @@ def test_list_all_adds_kind_to_objects(kube, server):
         ("apps/v1", "Deployment", "two"),
         ("v1", "ConfigMap", "one"),
     ]
-    assert len(server.requests) == 3
+    assert len(server.requests) == 1 + 3
 
 
 def test_list_all_in_namespace_skips_cluster_kinds(kube, server):
     assert list(kube.list_all("app")) == []
     assert sorted(server.requests) == [
-        "GET /api/v1/namespaces/app/configmaps?labelSelector=",
-        "GET /apis/apps/v1/namespaces/app/deployments?labelSelector=",
+        "GET /api/v1/namespaces/app/configmaps",
+        "GET /apis",
+        "GET /apis/apps/v1/namespaces/app/deployments",
     ]
 
 

@@ -1,16 +1,15 @@
-"""Failures of a port forward, against an API server on loopback. `make export` in `tests/e2e` shows that one works."""
+"""Failures of exec and port forwards, against an API server on loopback. `tests/e2e` shows that they work."""
 
 import base64
 import hashlib
 import socket
 import struct
 import threading
-from types import SimpleNamespace
 
 import pytest
-from kubernetes.client import ApiClient, Configuration
 
-from tests.app.fake_http_server import FakeHttpServer
+from tests.api_server import write_kubeconfig
+from tests.app.fake_http_server import Answer, FakeHttpServer
 from tools.errors import CommandError
 from tools.kube.kube import Kube
 
@@ -18,12 +17,10 @@ GUID = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"  # RFC 6455
 DATA, ERROR = b"\x00", b"\x01"
 
 
-def client_of(port):
+def client_of(port, folder):
     """Return a client of the cluster whose API server listens at this port."""
-    configuration = Configuration(proxy="")
-    configuration.host = f"http://127.0.0.1:{port}"
-    kube = Kube.__new__(Kube)  # __init__ would first read the kinds from the server
-    kube._client = SimpleNamespace(client=ApiClient(configuration))
+    kube = Kube("test", write_kubeconfig(folder, f"http://127.0.0.1:{port}"))
+    kube._kinds["v1"] = {"Pod": {"name": "pods", "namespaced": True}}
     return kube
 
 
@@ -47,11 +44,11 @@ def refuse(listener):
         connection.sendall(frame(DATA, number) + frame(ERROR, number) + frame(ERROR, b"connection refused"))
 
 
-def test_closed_pod_port_gives_reason():
+def test_closed_pod_port_gives_reason(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as listener:
         server = threading.Thread(target=refuse, args=[listener])
         server.start()
-        forward = client_of(listener.getsockname()[1]).forward("app", "web", 8080)
+        forward = client_of(listener.getsockname()[1], tmp_path).forward("app", "web", 8080)
 
         assert forward.socket(8080).recv(100) == b""
         assert forward.error(8080) == "connection refused"
@@ -59,7 +56,17 @@ def test_closed_pod_port_gives_reason():
         server.join()
 
 
-def test_missing_pod_is_named():
-    expected = r"^Pod app/web: port 8080 can't be reached: Handshake status 404 Not Found$"
+def test_missing_pod_is_named(tmp_path):
+    expected = r"^Pod app/web: port 8080 can't be reached: nothing here$"
     with FakeHttpServer() as server, pytest.raises(CommandError, match=expected):
-        client_of(server.port).forward("app", "web", 8080)
+        client_of(server.port, tmp_path).forward("app", "web", 8080)
+
+
+def test_missing_right_is_named(tmp_path):
+    request = "GET /api/v1/namespaces/app/pods/web/exec?command=date&stdout=true&stderr=true"
+    expected = r"can't run date: forbidden. You need the rights `get` and `create` on pods/exec$"
+    with (
+        FakeHttpServer({request: Answer(b'{"message": "forbidden"}', 403)}) as server,
+        pytest.raises(CommandError, match=expected),
+    ):
+        client_of(server.port, tmp_path).execute("app", "web", ["date"])

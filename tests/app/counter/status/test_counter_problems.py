@@ -96,8 +96,8 @@ DAY = 24 * 60 * 60
     ("authority_days", "backup_days", "words"),
     [
         (3000, 91, []),
-        (3000, 89, ["expire from 1970-03-31 on: those of backup.", "`make up`"]),
-        (89, 89, ["authority expires on 1970-03-31. Replace it", "Run `make rotate`"]),
+        (3000, 89, ["expire from 1970-03-31 on: those of backup.", "`pulumi up`"]),
+        (89, 89, ["authority expires on 1970-03-31. Replace it", "Run the three `pulumi up`"]),
         (3000, -1, ["have expired: those of backup.", "restart no pod"]),
     ],
 )

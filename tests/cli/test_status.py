@@ -1,38 +1,17 @@
-import sys
-
 import pytest
 
 from cli.deployed import replicas
 from cli.deployed.totals import Totals
 from cli.status import status_lines
-from ops import commands
-from tests.cli.deployed.fake_deployment import FakeDeployment
+from tests.cli.deployed.fake_deployment import HEALTHY, FakeDeployment
 from tools.errors import CommandError
-
-HEALTHY = {
-    "count": 13164,
-    "epoch": 1,
-    "troubles": [],
-    "rates": [[10.0, 80.0], [5.0, 26.4]],
-    "replicas": [
-        {"pod": "counter-deployment-855ccd599-7tjv2", "node": "node2", "share": 0.6},
-        {"pod": "counter-deployment-855ccd599-gpsxz", "node": "node1", "share": 0.4},
-    ],
-    "members": [
-        {"name": "etcd-0", "votes": True, "leads": True, "revision": 9},
-        {"name": "etcd-1", "votes": True, "leads": False, "revision": 9},
-    ],
-    "backup": {"snapshot_age": 4.2, "log_lag": 0.91},
-    "release": "1.0.0",
-}
 
 
 @pytest.mark.parametrize(("troubles", "code"), [([], 0), (["etcd-1 is down: 1 of 2 members vote."], 1)])
-def test_status_is_printed_with_matching_exit_code(troubles, code, monkeypatch, capsys):
+def test_status_is_printed_with_matching_exit_code(run, troubles, code, monkeypatch, capsys):
     monkeypatch.setattr(replicas, "status", lambda *_: {**HEALTHY, "troubles": [*troubles]})
-    monkeypatch.setattr("ops.target.Kube", lambda *_: FakeDeployment())
-    monkeypatch.setattr(sys, "argv", ["program", "status", "--context=kind"])
-    assert commands.main() == code
+    monkeypatch.setattr("cli.deployment.Kube", lambda *_: FakeDeployment())
+    assert run("status", "-n", "ha-counter") == code
     assert capsys.readouterr().out.splitlines() == [
         *(troubles or ["All is well"]),
         "Count     13,164, 26 a second across all counters, count epoch 1",
@@ -53,14 +32,13 @@ def test_status_is_printed_with_matching_exit_code(troubles, code, monkeypatch, 
         ({}, False, "not known"),
     ],
 )
-def test_status_shows_named_counters(monkeypatch, capsys, totals, leads, line):
+def test_status_shows_named_counters(run, monkeypatch, capsys, totals, leads, line):
     kube = FakeDeployment()
     kube.totals = totals
     members = [{**HEALTHY["members"][0], "leads": leads}]
     monkeypatch.setattr(replicas, "status", lambda *_: {**HEALTHY, "members": members})
-    monkeypatch.setattr("ops.target.Kube", lambda *_: kube)
-    monkeypatch.setattr(sys, "argv", ["program", "status", "--context=kind"])
-    assert commands.main() == 0
+    monkeypatch.setattr("cli.deployment.Kube", lambda *_: kube)
+    assert run("status", "-n", "ha-counter") == 0
     assert capsys.readouterr().out.splitlines()[2] == f"Counters  {line}"
 
 
@@ -82,7 +60,7 @@ def test_status_begins_with_notice_of_rehearsal():
 
 
 @pytest.mark.parametrize("answers", [True, False])
-def test_reason_for_unready_pods_is_printed(answers, monkeypatch, capsys):
+def test_reason_for_unready_pods_is_printed(run, answers, monkeypatch, capsys):
     def call(*_):
         if not answers:
             raise CommandError("counter has no pod")
@@ -99,9 +77,8 @@ def test_reason_for_unready_pods_is_printed(answers, monkeypatch, capsys):
     )
     monkeypatch.setattr(replicas, "status", call)
     monkeypatch.setattr("cli.deployed.cluster_record.controller_status", lambda *_: {"says": "the next epoch waits"})
-    monkeypatch.setattr("ops.target.Kube", lambda *_: kube)
-    monkeypatch.setattr(sys, "argv", ["program", "status", "--context=kind"])
-    assert commands.main() == 1
+    monkeypatch.setattr("cli.deployment.Kube", lambda *_: kube)
+    assert run("status", "-n", "ha-counter") == 1
     output = capsys.readouterr()
     assert "StatefulSet ha-counter-nfs/nfs: 0 of 1 pods ready: nfs: exceeded quota\n" in output.out + output.err
     assert "All is well" not in output.out

@@ -1,46 +1,18 @@
 """When a placement is a problem, and when a move is refused. tests/control_plane moves members."""
 
-import sys
-
 import pytest
 
 from cli import move_member, status
 from cli.deployed import cluster_record
 from cli.deployed.totals import Totals
+from cli.deployment import Deployment
 from ha_counter import placement
 from ha_counter.nodes import HOSTNAME
-from ha_counter.objects import PART_OF, members_config, stateful_set
-from ops import commands
-from tests.ops.clusters import cluster, dev, node, target_in
-from tests.ops.test_status import HEALTHY
+from tests.cli.deployed.fake_deployment import HEALTHY
+from tests.ops.clusters import deployed, node
 from tools.errors import CommandError
 
 ONE_PER_NODE = [{"topologyKey": HOSTNAME, "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}]
-
-
-def deployed(nodes, member_nodes, **pod_spec):
-    """Return a cluster with ready members. A node's name is its zone and a number, or only a number."""
-    members, size = member_nodes.split(), len(member_nodes.split())
-    live = stateful_set("ha-counter") | {
-        "spec": {"replicas": size, "template": {"spec": pod_spec}},
-        "status": {"observedGeneration": 1, "replicas": size, "updatedReplicas": size, "readyReplicas": size},
-    }
-    live["metadata"]["generation"] = 1
-    metadata = {"namespace": "ha-counter", "labels": {"app.kubernetes.io/name": "etcd", **PART_OF}}
-    return cluster(
-        live,
-        members_config("ha-counter") | {"data": {"members": str(size)}},
-        *(node(name, zone=name[:-1]) for name in nodes.split()),
-        *(
-            {
-                "apiVersion": "v1",
-                "kind": "Pod",
-                "metadata": {**metadata, "name": f"etcd-{number}"},
-                "spec": {"nodeName": name},
-            }
-            for number, name in enumerate(members)
-        ),
-    )
 
 
 @pytest.mark.parametrize(
@@ -74,19 +46,18 @@ def test_only_avoidable_crowding_is_a_problem(nodes, member_nodes, pod_spec, cro
             "",
             1,
             "The loss of zone a would stop counting, because it has 2 of 3 members (etcd-0, etcd-1). To move one while "
-            "clients count, run `make move-member N=1 STACK=dev CONTEXT=mine`",
+            "clients count, run `ha-counter move-member 1 --context prod --namespace ha-counter`",
         ),
     ],
 )
-def test_status_suggests_move_once_zone_is_back(monkeypatch, capsys, taint, code, first_line):
+def test_status_suggests_move_once_zone_is_back(run, monkeypatch, capsys, taint, code, first_line):
     kube = deployed("a1 a2 b1", "a1 a2 b1")
     kube.put(node("c1", zone="c", taint=taint))
     monkeypatch.setattr(status.replicas, "status", lambda *_: {**HEALTHY, "troubles": []})
     monkeypatch.setattr(status.totals, "read_stored", lambda *_, **__: Totals({}))
-    monkeypatch.setattr("ops.target.Kube", lambda *_: kube)
-    monkeypatch.setattr(sys, "argv", ["program", "status", "--context=mine"])
+    monkeypatch.setattr("cli.deployment.Kube", lambda *_: kube)
 
-    assert commands.main() == code
+    assert run("status", "-n", "ha-counter") == code
     assert capsys.readouterr().out.splitlines()[0] == first_line
 
 
@@ -94,9 +65,10 @@ def test_status_suggests_move_once_zone_is_back(monkeypatch, capsys, taint, code
     ("member_nodes", "pod_spec", "yes", "reason"),
     [
         ("a1", {"affinity": {}}, True, "no other members could keep the count"),
-        ("a1 a1 b1", {}, True, "does not spread members over zones. Run `make up STACK=dev CONTEXT=ha-counter` first"),
+        ("a1 a1 b1", {}, True, "does not spread members over zones. Run `pulumi up` first"),
         ("a1 a1 gone1", {"affinity": {}}, True, "all members must be ready"),
-        ("a1 a1 b1", {"affinity": {}}, False, "This moves etcd-0 in context ha-counter.* YES=1"),
+        ("a1 a1 b1", {"affinity": {}}, False, "This moves etcd-0 in namespace .* meanwhile. To say yes"),
+        ("a1 b1 c1", {"affinity": {}}, True, "its node a1 is the best place.* cordon a1`"),
     ],
 )
 def test_unsafe_or_unconfirmed_move_deletes_nothing(monkeypatch, member_nodes, pod_spec, yes, reason):
@@ -104,5 +76,13 @@ def test_unsafe_or_unconfirmed_move_deletes_nothing(monkeypatch, member_nodes, p
     monkeypatch.setattr(cluster_record, "controller_status", lambda *_: {"row": "all_well"})
 
     with pytest.raises(CommandError, match=reason):
-        move_member.move(target_in(kube, dev()), 0, yes)
+        move_member.move(Deployment(kube, "ha-counter"), 0, yes)
     assert kube.deleted == []
+
+
+def test_question_says_that_member_may_stay(monkeypatch):
+    kube = deployed("a1 a2 b1 c1", "a1 b1 c1", affinity={})
+    monkeypatch.setattr(cluster_record, "controller_status", lambda *_: {"row": "all_well"})
+
+    with pytest.raises(CommandError, match="it may land there again"):
+        move_member.move(Deployment(kube, "ha-counter"), 0, yes=False)

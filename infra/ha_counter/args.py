@@ -1,0 +1,97 @@
+"""The types of the component's arguments. `Settings` has the same keys, with the types of their values once known."""
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Required, TypedDict
+
+if TYPE_CHECKING:
+    from pulumi import Input
+else:
+
+    class Input:
+        """Pulumi makes the schema for other languages from these types. There, the arguments are plain values."""
+
+        def __class_getitem__(cls, plain_type: type) -> type:
+            return plain_type
+
+
+class ClientArgs(TypedDict, total=False):
+    """A client: the hashes of its tokens, and the patterns of the counters that it may count, or only read."""
+
+    tokens: Required[Input[Sequence[Input[str]]]]
+    count: Input[Sequence[Input[str]]]
+    read: Input[Sequence[Input[str]]]
+
+
+class HaCounterArgs(TypedDict, total=False):
+    """The config's keys in snake case. Those that are left out have their defaults.
+
+    Those that decide which resources or pods exist can't be Outputs.
+    """
+
+    context: Input[str]
+    kubeconfig: Input[str]
+    namespace: Required[Input[str]]
+    spread: Input[str]
+    node_selector: Input[str]
+    tolerations: Input[str]
+    priority_class_name: Input[str]
+    node_networks: Input[str]
+    monitoring: str
+    image_delivery: str
+    registry: Input[str]
+    registry_user: Input[str]
+    registry_password: Input[str]
+    platform: Input[str]
+    counter_image: Input[str]
+    etcd_image: Input[str]
+    controller_image: Input[str]
+    backup_image: Input[str]
+    nfs_image: Input[str]
+    clients: Input[Mapping[str, Input[ClientArgs]]]
+    service_type: Input[str]
+    service_annotations: Input[Mapping[str, Input[str]]]
+    node_port: Input[int]
+    counter_replicas: int
+    counter_cpu_request: Input[str]
+    counter_cpu_limit: Input[str]
+    counter_memory_request: Input[str]
+    counter_memory_limit: Input[str]
+    counter_log_level: Input[str]
+    key_retention: Input[int]
+    etcd_members: int
+    etcd_tls: bool
+    etcd_authorities: str
+    etcd_storage: Input[str]
+    etcd_storage_class: Input[str]
+    etcd_cpu_request: Input[str]
+    etcd_cpu_limit: Input[str]
+    etcd_memory_request: Input[str]
+    etcd_memory_limit: Input[str]
+    controller_cpu_request: Input[str]
+    controller_cpu_limit: Input[str]
+    controller_memory_request: Input[str]
+    controller_memory_limit: Input[str]
+    controller_log_level: Input[str]
+    snapshot_volume: str
+    snapshot_storage: Input[str]
+    snapshot_storage_class: Input[str]
+    snapshot_export: Input[str]
+    snapshot_claim: Input[str]
+    snapshot_interval: Input[int]
+    offsite_url: Input[str]
+    offsite_endpoint: Input[str]
+    offsite_region: Input[str]
+    offsite_authority: Input[str]
+    offsite_access_key_id: Input[str]
+    offsite_secret_access_key: Input[str]
+    offsite_former_owner: Input[str]
+    offsite_read_only: Input[bool]
+    backup_cpu_request: Input[str]
+    backup_cpu_limit: Input[str]
+    backup_memory_request: Input[str]
+    backup_memory_limit: Input[str]
+    backup_log_level: Input[str]
+    nfs_cpu_request: Input[str]
+    nfs_cpu_limit: Input[str]
+    nfs_memory_request: Input[str]
+    nfs_memory_limit: Input[str]

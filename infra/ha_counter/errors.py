@@ -1,0 +1,5 @@
+"""The error that the program and all commands share."""
+
+
+class CommandError(Exception):
+    """An error whose message explains to users what went wrong. It is printed without a traceback."""

@@ -1,0 +1,169 @@
+"""`restore` and `replace-member`."""
+
+import io
+import sys
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from backup.problems import SnapshotError
+from controller.record import ManualRequest, Record, Wish
+from ha_counter.objects import selector_of
+from tests.cli.deployed import fake_backup
+from tests.cli.deployed.fake_backup import CONTENT, NAMED
+from tests.cli.deployed.fake_deployment import NAMESPACE, RECORD, FakeDeployment
+from tests.terminal import answer_questions
+
+
+@pytest.mark.parametrize(
+    ("words", "request_"),
+    [
+        (["latest"], ManualRequest("", Wish.CONTINUE)),
+        (["snapshot-1"], ManualRequest("", Wish.SNAPSHOT, "snapshot-1", back=True)),
+        (["snapshot-1", "--count=continue"], ManualRequest("", Wish.SNAPSHOT, "snapshot-1")),
+        (["--empty"], ManualRequest("", Wish.EMPTY, back=True)),
+    ],
+)
+@pytest.mark.usefixtures("backup")
+def test_restore_is_requested_and_awaited(run, kube, capsys, words, request_):
+    assert run("restore", *words, "--yes") == 0
+    assert kube.manual_requests == [request_]
+    assert capsys.readouterr().out.splitlines() == [
+        "restored: epoch 2",
+        "These counters are there now:",
+        "  (no name)      12",
+        "  credit-notes  351",
+        "  invoices        7",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("words", "message"),
+    [
+        (["latest"], "the count continues.\nThese counters are there now:\n  (no name)      12\n  credit"),
+        (["snapshot-1"], "  credit-notes  351 now, 311 there\nback: The counters go back, and what was"),
+        ([f"--file={__file__}", "--count=back"], "ahead of the file:\n  (no name)      12 now,  10 there\n  credit"),
+        (["--empty", "--count=back"], "  invoices        7 now, 0 there\nThe counters go back, and what was counted"),
+        (["snapshot-3"], "no snapshot 'snapshot-3'; there are latest, snapshot-1, snapshot-2"),
+        (["latest", "--count=back"], "with latest, the count always continues"),
+        ([], "say what to restore: latest, a snapshot's name, --file FILE or --empty"),
+        (["my count.db"], "is not a snapshot's name. To restore a file, run `ha-counter restore --file 'my count.db'`"),
+        (["latest", "--empty", "--yes"], "only one source can be restored"),
+        (["--empty"], "--count back or --count continue, and --yes"),
+    ],
+)
+@pytest.mark.usefixtures("backup")
+def test_unconfirmed_restore_changes_nothing(run, kube, capsys, monkeypatch, words, message):
+    monkeypatch.setattr(sys, "stdin", io.StringIO())
+    assert run("restore", *words) == 1
+    assert message in capsys.readouterr().err
+    assert kube.manual_requests == []
+
+
+@pytest.fixture
+def other_history(backup):
+    backup.overview = Mock(return_value=backup.overview("") | {"offsite": {"has_other_history": True}})
+
+
+@pytest.mark.parametrize(("members_answer", "own_total"), [(True, 351), (False, 311)])
+@pytest.mark.usefixtures("other_history")
+def test_merge_names_totals_that_differ(run, kube, capsys, monkeypatch, members_answer, own_total):
+    monkeypatch.setattr(sys, "stdin", io.StringIO())
+    kube.totals = kube.totals if members_answer else "no member answers"
+    assert run("restore", "latest") == 1
+    error = capsys.readouterr().err
+    assert f"  credit-notes  {own_total} here,   300 in the bucket\n  invoices        7 here, 1,000 in" in error
+    assert ("(no name)" in error) != members_answer
+    assert "If the other deployment has stopped" in error
+    assert kube.manual_requests == []
+
+
+@pytest.mark.parametrize(
+    ("words", "is_refused"),
+    [(["latest"], True), (["--empty", "--count=continue"], True), (["--empty", "--count=back"], False)],
+)
+@pytest.mark.usefixtures("other_history")
+def test_only_a_merge_needs_the_bucket(run, kube, backup, capsys, words, is_refused):
+    backup.totals_in_bucket = Mock(side_effect=SnapshotError("another stack owns the bucket"))
+    assert run("restore", *words, "--yes") == int(is_refused)
+    assert ("another stack owns" in capsys.readouterr().err) == (kube.manual_requests == []) == is_refused
+
+
+@pytest.mark.usefixtures("backup")
+def test_restore_without_replicas_does_not_await_them(run, kube, capsys):
+    kube.delete(*kube.list("v1", "Pod", NAMESPACE, selector_of("counter")))
+    assert run("restore", "latest", "--yes") == 0
+    assert "there were no replicas: run `pulumi up" in capsys.readouterr().err
+
+
+@pytest.mark.usefixtures("backup")
+def test_restore_with_yes_prints_what_is_lost(run, capsys):
+    assert run("restore", "snapshot-1", "--yes") == 0
+    assert "  credit-notes  351 now, 311 there\n" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("named", "reason"), [(NAMED, "etcd-backup: out of memory"), ({}, "it is of an earlier release")]
+)
+def test_totals_that_backup_withholds_are_unknown(run, backup, monkeypatch, named, reason):
+    monkeypatch.setattr(fake_backup, "NAMED", named)
+    backup.totals_in = Mock(side_effect=SnapshotError("out of memory"))
+    questions = answer_questions(monkeypatch, "n")
+    assert run("restore", "snapshot-1", "--count=back") == 1
+    assert questions[0].splitlines() == [
+        "These counters in namespace ha-counter of context prod may be ahead of the snapshot:",
+        "  (no name)      12 now,      10 there",
+        "  credit-notes  351 now, unknown there",
+        "  invoices        7 now, unknown there",
+        f"Backup does not tell the totals of the named counters to restore: {reason}.",
+        "The counters go back, and what was counted since then is lost.",
+        "Go on? [y/N] ",
+    ]
+
+
+def test_restore_asks_whether_the_count_goes_back(run, kube, monkeypatch):
+    answer_questions(monkeypatch, "continue")
+    assert run("restore", "--empty") == 0
+    assert kube.manual_requests == [ManualRequest("", Wish.EMPTY)], "this works without backup"
+
+
+def test_interrupted_restore_can_be_awaited_again(run, kube, capsys, monkeypatch):
+    kube.record = Record(1, voters=frozenset(range(3)), request=ManualRequest("a", Wish.EMPTY))
+    sleep = Mock(side_effect=KeyboardInterrupt)
+    monkeypatch.setattr("cli.deployed.cluster_record.time", SimpleNamespace(monotonic=lambda: 0.0, sleep=sleep))
+    with pytest.raises(KeyboardInterrupt, match="the restore goes on; `ha-counter restore --context prod"):
+        run("restore")
+    assert "waiting for `ha-counter restore --empty`\n" in capsys.readouterr().err
+
+    sleep.side_effect = lambda _: kube.patch(RECORD, {}, "")
+    assert run("restore") == 0
+
+    assert run("restore") == 0, "the restore may have ended before this command"
+    output = capsys.readouterr()
+    assert "`ha-counter restore --empty` has ended; for another one, say" in output.err
+    assert "restored: epoch 2" in output.out
+
+
+def test_member_is_replaced(run, capsys, monkeypatch):
+    kube = FakeDeployment(size=5)  # the stack says 3
+    monkeypatch.setattr("cli.deployment.Kube", lambda *_: kube)
+    assert run("replace-member", "4", "--yes") == 0
+    assert kube.manual_requests == [ManualRequest("", Wish.REPLACE, member=4)]
+    assert run("replace-member", "5", "--yes") == 1
+    assert "there is no member 5; there are 0 to 4" in capsys.readouterr().err
+    monkeypatch.setattr(sys, "stdin", io.StringIO())
+    assert run("replace-member", "1") == 1
+    assert "This replaces etcd-1 in namespace ha-counter of context prod" in capsys.readouterr().err
+    kube.record = Record(1, request=ManualRequest("a", Wish.EMPTY))
+    assert run("replace-member", "1", "--yes") == 1
+    assert "`ha-counter restore --empty` is still under way" in capsys.readouterr().err
+    assert len(kube.manual_requests) == 1
+
+
+def test_restore_reads_standard_input(run, kube, backup, monkeypatch):
+    uploads = []
+    backup.upload = lambda parts: uploads.append(b"".join(parts)) or fake_backup.snapshot("uploaded", 1)
+    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(CONTENT)))
+    assert run("restore", "--file", "-", "--yes") == 0
+    assert (uploads, kube.manual_requests) == ([CONTENT], [ManualRequest("", Wish.SNAPSHOT, "uploaded", back=True)])

@@ -1,0 +1,11 @@
+"""The dashboard's file, and the mark for tests of the rules."""
+
+import shutil
+
+import pytest
+
+from tests.docs.pages import ROOT
+
+DASHBOARD = ROOT / "monitoring" / "dashboard.json"
+
+needs_promtool = pytest.mark.skipif(shutil.which("promtool") is None, reason="`make promtool` installs promtool")
