@@ -7,12 +7,11 @@ from cli.deployed import cluster_record
 from cli.deployment import Deployment
 from cli.placement import print_warning
 from controller.decision import Rule
-from ha_counter import placement
+from ha_counter import placement, rollouts
 from ha_counter.nodes import HOSTNAME, ZONE, Node
 from ha_counter.objects import named, stateful_set
 from tools.confirmation import confirm
 from tools.errors import CommandError
-from tools.kube import rollout
 from tools.kube.kube import is_ready
 from tools.steps import Steps
 from tools.waiting import wait_for
@@ -61,7 +60,7 @@ def _blocking_reason(deployment: Deployment, member: int) -> str:
         return f"all members must be healthy, but the controller says: {status['says']}"
     # The controller does not mind an update, nor a member that is about to stop.
     members = kube.get(stateful_set(namespace))
-    if not (members and rollout.is_rolled_out(members)) or len(current.member_nodes) < current.size:
+    if not (members and rollouts.is_rolled_out(members)) or len(current.member_nodes) < current.size:
         return "all members must be ready, but one is starting, stopping or waiting for an update. Try again later"
     best_nodes, node = current.best_nodes_for(member), current.member_nodes[member]["metadata"]["name"]
     if best_nodes == [node]:

@@ -49,7 +49,6 @@ def up(arguments: argparse.Namespace) -> None:
     # If their number has changed, the controller adds or removes members one by one.
     cluster_record.wait_until_healthy(target.kube, target.namespace)
     replicas.wait_until_counting(target.kube, target.namespace)
-    replicas.wait_until_clients_apply(target.kube, target.namespace)
     print_welcome(target, int(engine.output("nodeport")), engine.output("url"))
 
 

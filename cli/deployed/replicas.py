@@ -4,7 +4,6 @@ import json
 from contextlib import suppress
 from typing import Any
 
-from ha_counter.objects import selector_of
 from tools.errors import CommandError
 from tools.kube.kube import Kube, Object
 from tools.kube.pod_http import call_pod, first_pod, pods_of
@@ -27,27 +26,6 @@ def wait_until_counting(kube: Kube, namespace: str) -> None:
         return True
 
     wait_for("all replicas count", can_count)
-
-
-def wait_until_clients_apply(kube: Kube, namespace: str) -> None:
-    """Wait until all replicas with other `clients` than the Deployment's have ended. Raises CommandError.
-
-    A rollout is complete while its last old replica is still stopping, and serves those who are connected to it.
-    """
-    selector = selector_of("counter")
-    templates = [each["spec"]["template"] for each in kube.list("apps/v1", "Deployment", namespace, selector)]
-    wanted = _variable(templates[0], "COUNTER_CLIENTS") if templates else ""
-
-    def have_ended() -> bool:
-        for pod in kube.list("v1", "Pod", namespace, selector):
-            if pod.get("status", {}).get("phase") not in _ENDED and _variable(pod, "COUNTER_CLIENTS") != wanted:
-                raise CommandError(
-                    f"{pod['metadata']['name']} on {pod['spec'].get('nodeName')} may still admit the previous "
-                    "clients. If its node is lost, shut that down, and delete it from the cluster"
-                )
-        return True
-
-    wait_for("the end of replicas with the previous clients", have_ended)
 
 
 def status(kube: Kube, namespace: str) -> dict[str, Any]:

@@ -2,9 +2,9 @@
 
 from contextlib import suppress
 
+from ha_counter import rollouts
 from ha_counter.objects import PART_OF_SELECTOR
 from tools.errors import CommandError
-from tools.kube import rollout
 from tools.kube.kube import Kube
 
 
@@ -13,5 +13,5 @@ def problems(kube: Kube, namespace: str) -> list[str]:
     sentences: list[str] = []
     for workload_namespace in (namespace, f"{namespace}-nfs"):
         with suppress(CommandError):  # the user may have no access to this namespace
-            sentences += rollout.problems(kube, workload_namespace, PART_OF_SELECTOR)
+            sentences += rollouts.problems(kube, workload_namespace, PART_OF_SELECTOR)
     return sentences

@@ -9,7 +9,7 @@ from pulumi_kubernetes import Provider
 from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from ha_counter.checks.inspection import OWN_NAMESPACE, Inspection
+from ha_counter.checks.inspection import NOT_ASKED, OWN_NAMESPACE, Inspection
 from ha_counter.kube import Object
 from ha_counter.kubeconfig import is_content
 from ha_counter.outputs import resolved
@@ -153,7 +153,7 @@ def make_namespace(
     In a new namespace, Kubernetes rejects pods that don't meet this Pod Security Standard
     (https://kubernetes.io/docs/concepts/security/pod-security-standards/), and warns about workloads that would create
     such pods. One that exists may have pods of others, so it only keeps what an earlier deployment gave it. `existing`
-    is its metadata.
+    is its metadata, or NOT_ASKED.
     """
     labels = {f"pod-security.kubernetes.io/{mode}": str(pod_security) for mode in ("enforce", "warn", "audit")}
 
@@ -165,5 +165,13 @@ def make_namespace(
         own_labels = dict(sorted(labels.items() & present.items()))
         return ObjectMetaArgs(name=plain_name, labels=own_labels or None, annotations=OWN_NAMESPACE)
 
+    async def keep_metadata_if_not_asked(args: pulumi.ResourceTransformArgs) -> pulumi.ResourceTransformResult | None:
+        """Keep Pulumi from removing what an earlier run has set. Only a transform's options can wait for an Output."""
+        if await existing.future() != NOT_ASKED:
+            return None
+        args.opts.ignore_changes = ["metadata.labels", "metadata.annotations"]
+        return pulumi.ResourceTransformResult(args.props, args.opts)
+
     computed = pulumi.Output.all(name, existing).apply(lambda both: metadata(*both))
-    return core.Namespace(resource, metadata=computed, opts=retained)
+    opts = pulumi.ResourceOptions.merge(retained, pulumi.ResourceOptions(transforms=[keep_metadata_if_not_asked]))
+    return core.Namespace(resource, metadata=computed, opts=opts)

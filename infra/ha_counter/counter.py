@@ -31,7 +31,7 @@ class Counter(pulumi.ComponentResource):
 
     def __init__(self, shared: SharedArgs, endpoints: Endpoints, etcd: EtcdCluster) -> None:
         super().__init__("ha-counter:index:Counter", "counter", None, shared.opts)
-        apps.Deployment(
+        self.deployment = apps.Deployment(
             "counter-deployment",
             metadata=shared.metadata(_LABELS, "counter-deployment", AWAIT_ROLLOUT),
             spec=apps.DeploymentSpecArgs(

@@ -11,7 +11,6 @@ from ha_counter.certificates import Certificates
 from ha_counter.checks.inspection import inspect_cluster, warn_about_placement
 from ha_counter.cluster import make_namespace, make_provider, verified_context
 from ha_counter.controller import Controller
-from ha_counter.controller_messages import warn_until_deployed
 from ha_counter.counter import Counter
 from ha_counter.endpoints import Endpoints
 from ha_counter.etcd import EtcdCluster
@@ -23,6 +22,7 @@ from ha_counter.nfs import NfsServer, NfsVolume
 from ha_counter.outputs import resolved
 from ha_counter.settings import Settings, add_defaults
 from ha_counter.shared import SharedArgs
+from ha_counter.watcher import watch
 
 
 def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[str, Any]:
@@ -70,12 +70,11 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
             backup = Backup(shared, endpoints, settings["snapshot_claim"] or make_claim(shared))
     controller = Controller(shared, endpoints, backup)
     etcd = EtcdCluster(shared, controller, backup)
-    # Until backup is deployed, the controller would only advise people to repair it.
-    after_backup = pulumi.Output.all(namespace_name, backup.service.urn if backup else None)
-    _: pulumi.Output[None] = after_backup.apply(lambda both: warn_until_deployed(etcd.stateful_set, settings, both[0]))
     # The members' placement is known once they run.
     etcd.stateful_set.urn.apply(lambda _: resolved(settings, warn_about_placement))
     counter = Counter(shared, endpoints, etcd)
+    awaited = backup.service if backup else None, etcd.stateful_set, counter.deployment
+    _: pulumi.Output[None] = namespace_name.apply(lambda name: watch(settings, name, *awaited))
 
     bucket = settings["offsite_url"]
     return {

@@ -153,10 +153,21 @@ def _must_be_replaced(live: Object) -> bool:
 
 
 def _keep_ignored_fields(wanted: Object, live: Object, ignored: Iterable[str]) -> Object:
-    """Return the wanted object, but with the live values of the fields whose changes the program ignores."""
+    """Return the wanted object, but with the live values of the fields whose changes the program ignores.
+
+    Of labels and annotations, only those count that this engine has applied.
+    """
+    managers = live["metadata"].get("managedFields", [])
+    applied: Json = next(
+        (each.get("fieldsV1", {}) for each in managers if each["manager"] == objects.FIELD_MANAGER), {}
+    )
     for path in ignored:
         part, field = path.split(".")  # like `spec.replicas`
-        wanted = {**wanted, part: {**wanted[part], field: live[part][field]}}
+        value = live[part].get(field, {})
+        if part == "metadata":
+            own_keys = applied.get("f:metadata", {}).get(f"f:{field}", {})
+            value = {key: text for key, text in value.items() if f"f:{key}" in own_keys}
+        wanted = {**wanted, part: {**wanted[part], field: value}}
     return wanted
 
 

@@ -15,9 +15,10 @@ from typing import Any
 import grpc
 import pulumi
 from google.protobuf.json_format import MessageToDict
+from google.protobuf.message import Message
 from google.protobuf.struct_pb2 import Struct
 from pulumi.runtime.mocks import MockMonitor, set_mocks
-from pulumi.runtime.proto.callback_pb2 import CallbackInvokeRequest
+from pulumi.runtime.proto.callback_pb2 import Callback, CallbackInvokeRequest
 from pulumi.runtime.proto.callback_pb2_grpc import CallbacksStub
 from pulumi.runtime.proto.resource_pb2 import (
     RegisterResourceHookRequest,
@@ -25,8 +26,10 @@ from pulumi.runtime.proto.resource_pb2 import (
     RegisterResourceResponse,
     ResourceHookRequest,
     ResourceHookResponse,
+    TransformRequest,
+    TransformResponse,
 )
-from pulumi.runtime.rpc import is_rpc_secret, unwrap_rpc_secret
+from pulumi.runtime.rpc import UNKNOWN, _special_output_value_sig, _special_sig_key, is_rpc_secret, unwrap_rpc_secret
 from pulumi.runtime.settings import SETTINGS, _get_callbacks, get_root_resource
 from pulumi.runtime.stack import Stack, run_pulumi_func
 
@@ -101,9 +104,7 @@ class ResourceHandler(ABC):
             request.old_inputs.update(before)
         if live is not None:
             request.old_outputs.update(live)
-        with grpc.insecure_channel(hook.callback.target) as channel:
-            call = CallbackInvokeRequest(token=hook.callback.token, request=request.SerializeToString())
-            answer = ResourceHookResponse.FromString(CallbacksStub(channel).Invoke(call).response)
+        answer = ResourceHookResponse.FromString(_call_program(hook.callback, request))
         if answer.error:
             raise CommandError(f"{resource.name}: {answer.error}")
 
@@ -161,6 +162,7 @@ class _Monitor(MockMonitor):
         super().__init__(mocks=None)  # type: ignore[arg-type]  # mocks only answer calls of providers' functions
         self._handler = handler
         self._depths: dict[str, int] = {}  # by URN
+        self._transforms: dict[str, list[Callback]] = {}  # by URN, with those of the ancestors
 
     def RegisterResource(self, request: RegisterResourceRequest) -> RegisterResourceResponse:  # noqa: N802
         urn = self.make_urn(request.parent, request.type, request.name)
@@ -171,6 +173,7 @@ class _Monitor(MockMonitor):
         if request.type != "pulumi:pulumi:Stack":
             with self._handler.stop_on_error():
                 self._handler.stop_if_failed()
+                self._transform(urn, request)
                 inputs = _to_json(MessageToDict(request.object))
                 outputs.update(self._handler.make(Resource(urn, request.type, request.name, inputs, depth, request)))
         return RegisterResourceResponse(urn=urn, id=request.name, object=outputs)
@@ -178,6 +181,36 @@ class _Monitor(MockMonitor):
     def RegisterResourceHook(self, request: RegisterResourceHookRequest) -> Any:  # noqa: ANN401, N802
         self._handler.hooks[request.name] = request
         return super().RegisterResourceHook(request)  # type: ignore[no-untyped-call]
+
+    def _transform(self, urn: str, request: RegisterResourceRequest) -> None:
+        """Let a resource's transforms, and then its ancestors', change its inputs and the changes that it ignores."""
+        self._transforms[urn] = [*request.transforms, *self._transforms.get(request.parent, [])]
+        for transform in self._transforms[urn]:
+            arguments = TransformRequest(type=request.type, name=request.name, custom=request.custom)
+            arguments.properties.update(_with_outputs(MessageToDict(request.object)))
+            arguments.options.ignore_changes[:] = request.ignoreChanges
+            result = TransformResponse.FromString(_call_program(transform, arguments))
+            if result.properties != arguments.properties:
+                request.object.CopyFrom(result.properties)
+            request.ignoreChanges[:] = result.options.ignore_changes
+
+
+def _call_program(callback: Callback, request: Message) -> bytes:
+    """Call a hook or a transform, and return its response."""
+    with grpc.insecure_channel(callback.target) as channel:
+        call = CallbackInvokeRequest(token=callback.token, request=request.SerializeToString())
+        return bytes(CallbacksStub(channel).Invoke(call).response)
+
+
+def _with_outputs(value: Any) -> Any:  # noqa: ANN401 - any JSON value
+    """Return a value as Pulumi's engine passes it to a transform: with Outputs for all that is secret or unknown."""
+    if is_rpc_secret(value):
+        return {_special_sig_key: _special_output_value_sig, "value": _to_json(value), "secret": True}
+    if isinstance(value, dict):
+        return {key: _with_outputs(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [_with_outputs(item) for item in value]
+    return {_special_sig_key: _special_output_value_sig} if value == UNKNOWN else value
 
 
 def _to_json(value: Any) -> Any:  # noqa: ANN401 - any JSON value

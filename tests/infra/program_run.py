@@ -7,12 +7,8 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
-import grpc
 from google.protobuf.json_format import MessageToDict
 from google.protobuf.struct_pb2 import Struct
-from pulumi.runtime.proto.callback_pb2 import Callback, CallbackInvokeRequest
-from pulumi.runtime.proto.callback_pb2_grpc import CallbacksStub
-from pulumi.runtime.proto.resource_pb2 import TransformRequest, TransformResponse
 from pulumi.runtime.rpc import deserialize_properties, is_rpc_secret
 
 from ops.engine.program import Json, Resource, ResourceHandler, run
@@ -95,24 +91,9 @@ class _Cluster(ResourceHandler):
         self.dry_run = preview
         self.stashed = stashed
         self.resources = resources
-        self._transforms: dict[str, list[Callback]] = {}  # by URN
-
-    def _transformed(self, resource: Resource) -> Struct:
-        """Return a resource's inputs after its own transforms and then its ancestors', as Pulumi's engine does."""
-        options = resource.options
-        properties = options.object
-        self._transforms[resource.urn] = [*options.transforms, *self._transforms.get(options.parent, [])]
-        for transform in self._transforms[resource.urn]:
-            request = TransformRequest(
-                type=resource.type, name=resource.name, custom=options.custom, properties=properties
-            )
-            with grpc.insecure_channel(transform.target) as channel:
-                call = CallbackInvokeRequest(token=transform.token, request=request.SerializeToString())
-                properties = TransformResponse.FromString(CallbacksStub(channel).Invoke(call).response).properties
-        return properties
 
     def make(self, resource: Resource) -> Json:
-        inputs = MessageToDict(self._transformed(resource))  # secrets are marked in it
+        inputs = MessageToDict(resource.options.object)  # secrets are marked in it
         state = dict(inputs)
         if resource.type == IMAGE and not self.dry_run:
             repository = inputs["imageName"].rpartition(":")[0]

@@ -1,6 +1,7 @@
 """The program beside other people's workloads, and under the rules of their clusters."""
 
 import pytest
+from pulumi.runtime.rpc import unwrap_rpc_secret
 
 from ha_counter.checks.neighbors import fixed_names
 from ha_counter.etcd import quota
@@ -75,7 +76,7 @@ def test_documented_transform_reaches_every_pod(tmp_path):
     example = example.replace('NAME"', 'shop", "platform": "linux/amd64"').replace("HASH", "ab" * 32)
     (tmp_path / "__main__.py").write_text(example)
 
-    templates = pod_templates(run_program({}, program=tmp_path)).values()
+    templates = [*map(unwrap_rpc_secret, pod_templates(run_program({}, program=tmp_path)).values())]
 
     assert len(templates) == 5
     for template in templates:

@@ -14,6 +14,7 @@ from websocket import ABNF, WebSocket, WebSocketBadStatusException, WebSocketExc
 from ha_counter.kube import Cluster, RefusedError, refusal_reason
 from ha_counter.kube import Object as Object
 from ha_counter.kube import describe as describe
+from ha_counter.kube import is_ready as is_ready
 from ha_counter.objects import named
 from tools.errors import CommandError
 from tools.waiting import wait_for
@@ -28,12 +29,6 @@ _NOT_LISTABLE = (
     HTTPStatus.METHOD_NOT_ALLOWED,
     HTTPStatus.SERVICE_UNAVAILABLE,
 )
-
-
-def is_ready(item: Object) -> bool:
-    """Whether a node or a pod says that it is ready."""
-    conditions = item.get("status", {}).get("conditions", [])
-    return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
 
 
 class Kube(Cluster):

@@ -1,25 +1,15 @@
-"""Rollouts of workloads: whether all pods are new and ready, and if not, why."""
+"""The wait for a workload's rollout."""
 
-import re
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
+from ha_counter import rollouts
 from tools.errors import CommandError
-from tools.kube.kube import Kube, Object, describe, is_ready
+from tools.kube.kube import Kube, Object, describe
 
 # Seconds without any progress after which a rollout counts as failed.
 TIMEOUT = 180.0
 POLL_INTERVAL = 0.3
-
-_KINDS = ("Deployment", "StatefulSet")
-
-# Events that are no warnings, but say why a claim has no volume.
-_WAITING_REASONS = ("FailedBinding", "ExternalProvisioning")
-
-# Warnings that only say that a pod waits. Another warning says why.
-_VAGUE_WARNING = re.compile(r"Error: \w+$|Unable to attach or mount volumes")
-
-_NFS_ADVICE = "where nodes can't mount NFS, set `snapshotVolume` to `claim` or `none`"
 
 
 class Progress:
@@ -45,7 +35,7 @@ def wait(kube: Kube, item: Object, report: Callable[[str], None], progress: Prog
 
     Objects of other kinds need no waiting. Raises CommandError with the reasons why pods are not ready.
     """
-    if item["kind"] not in _KINDS:
+    if item["kind"] not in rollouts.KINDS:
         return
     progress.note()
     max_ready = 0
@@ -53,139 +43,16 @@ def wait(kube: Kube, item: Object, report: Callable[[str], None], progress: Prog
         live = kube.get(item)
         if live is None:
             raise CommandError(f"{describe(item)}: somebody deleted it while it was rolled out")
-        if is_rolled_out(live):
+        if rollouts.is_rolled_out(live):
             return
-        ready, idle = _ready(live), progress.idle
+        ready, idle = rollouts.ready_pods(live), progress.idle
+        state = rollouts.describe_progress(live)
         # A pod that gets ready again is no progress. There are many events, so they are read only if it takes long.
-        if ready > max_ready or (idle > TIMEOUT / 2 and _is_pulling(kube, live)):
+        if ready > max_ready or (idle > TIMEOUT / 2 and rollouts.is_pulling(kube, live)):
             max_ready = max(ready, max_ready)
             progress.note()
         elif idle > TIMEOUT:
-            reasons = "; ".join(_reasons(kube, live)) or "nothing says why; see `kubectl logs`"
-            raise CommandError(f"{describe(item)}: {_progress(live)}, and no more for {TIMEOUT:.0f} s: {reasons}")
-        report(_progress(live))
+            reasons = "; ".join(rollouts.reasons(kube, live)) or "nothing says why; see `kubectl logs`"
+            raise CommandError(f"{describe(item)}: {state}, and no more for {TIMEOUT:.0f} s: {reasons}")
+        report(state)
         time.sleep(POLL_INTERVAL)
-
-
-def problems(kube: Kube, namespace: str, selector: str) -> Iterator[str]:
-    """Yield a message for each workload that is not rolled out, if a reason is known."""
-    for live in (live for kind in _KINDS for live in kube.list("apps/v1", kind, namespace, selector)):
-        if not is_rolled_out(live) and (reasons := "; ".join(_reasons(kube, live))):
-            yield f"{describe(live)}: {_progress(live)}: {reasons}"
-
-
-def is_rolled_out(live: Object) -> bool:
-    """Return whether all pods of a workload have its newest revision and are ready."""
-    status, wanted = _status(live), live["spec"]["replicas"]
-    return all(status.get(name, 0) == wanted for name in ("replicas", "updatedReplicas", "readyReplicas"))
-
-
-def _progress(live: Object) -> str:
-    return f"{_ready(live)} of {live['spec']['replicas']} pods ready"
-
-
-def _ready(live: Object) -> int:
-    """Return how many pods of the newest revision are ready.
-
-    All older pods are assumed to be ready, as they mostly are.
-    """
-    status = _status(live)
-    older = status.get("replicas", 0) - status.get("updatedReplicas", 0)
-    return max(0, status.get("readyReplicas", 0) - older)
-
-
-def _status(live: Object) -> dict[str, int]:
-    """Return the status, or nothing if it is still that of an older version of the object."""
-    status: dict[str, int] = live.get("status", {})
-    return status if status.get("observedGeneration", 0) >= live["metadata"]["generation"] else {}
-
-
-def _reasons(kube: Kube, live: Object) -> Iterator[str]:
-    """Yield the reasons why pods are not ready.
-
-    They come from these pods' last failures and events, and from events of their claims without a volume, and of the
-    objects that create the pods.
-    """
-    namespace, selector = live["metadata"]["namespace"], _selector(live)
-    creators = [live, *kube.list("apps/v1", "ReplicaSet", namespace, selector)]
-    pods = _unready(kube, live)
-    claimed = {
-        volume["persistentVolumeClaim"]["claimName"]
-        for pod in pods
-        for volume in pod["spec"].get("volumes", [])
-        if "persistentVolumeClaim" in volume
-    }
-    claims = [
-        claim
-        for claim in kube.list("v1", "PersistentVolumeClaim", namespace)
-        if claim["metadata"]["name"] in claimed and claim["status"].get("phase") != "Bound"
-    ]
-    events = [event for event in _events(kube, live) if _relevance(event)]
-    last = {_subject_uid(event): event["message"] for event in sorted(events, key=_relevance)}
-    for item in [*creators, *pods, *claims]:
-        if message := last.get(item["metadata"]["uid"]):
-            advice = f" ({_NFS_ADVICE})" if "-t nfs" in message else ""
-            yield f"{item['metadata']['name']}: {' '.join(message.split())}{advice}"
-    for pod in pods:
-        yield from _last_failures(pod)
-    for name in [pod["metadata"]["name"] for pod in pods if _is_stuck_on_old_revision(live, pod)]:
-        yield f"{name}: Kubernetes does not update it; run `kubectl delete pod {name} --namespace {namespace}`"
-
-
-def _last_failures(pod: Object) -> Iterator[str]:
-    """Yield how each container of a pod has failed last, with the last line of its log."""
-    for container in pod.get("status", {}).get("containerStatuses", []):
-        end = container["state"].get("terminated") or container.get("lastState", {}).get("terminated")
-        if end and end["exitCode"]:
-            last_line = end.get("message", "").strip().rpartition("\n")[2]
-            failure = f"{pod['metadata']['name']} has ended with {end.get('reason', 'Error')} ({end['exitCode']})"
-            yield f"{failure}: {last_line}" if last_line else failure
-
-
-def _is_stuck_on_old_revision(live: Object, pod: Object) -> bool:
-    """Whether Kubernetes fails to replace an unready pod: a StatefulSet's only one, with an older revision.
-
-    Kubernetes 1.35.0 to 1.35.3 leave such a pod (https://github.com/kubernetes/kubernetes/issues/137409). Other
-    versions delete it at once.
-    """
-    newest = live.get("status", {}).get("updateRevision")
-    metadata = pod["metadata"]
-    is_old = newest is not None and metadata["labels"].get("controller-revision-hash") != newest
-    return is_old and live["spec"]["replicas"] == 1 and "deletionTimestamp" not in metadata
-
-
-def _relevance(event: Object) -> int:
-    """Return how well an event explains why a pod is not ready, from 0 (not at all) to 2."""
-    if event["type"] != "Warning":
-        return int(event["reason"] in _WAITING_REASONS)
-    return 1 if _VAGUE_WARNING.match(event["message"]) else 2
-
-
-def _is_pulling(kube: Kube, live: Object) -> bool:
-    """Whether a pod pulls an image for the first time, which takes long over a slow line.
-
-    Repeated pulls do not count, because they follow a failed one.
-    """
-    last = {_subject_uid(event): (event["reason"], event.get("count")) for event in _events(kube, live)}
-    return any(last.get(pod["metadata"]["uid"]) == ("Pulling", 1) for pod in _unready(kube, live))
-
-
-def _unready(kube: Kube, live: Object) -> list[Object]:
-    return [pod for pod in kube.list("v1", "Pod", live["metadata"]["namespace"], _selector(live)) if not is_ready(pod)]
-
-
-def _selector(live: Object) -> str:
-    return ",".join(f"{key}={value}" for key, value in live["spec"]["selector"]["matchLabels"].items())
-
-
-def _events(kube: Kube, live: Object) -> list[Object]:
-    """Return all events in the workload's namespace, the newest last."""
-    listed = kube.list("v1", "Event", live["metadata"]["namespace"])
-    # The API server leaves out empty fields.
-    events = [{"type": "", "reason": "", "message": "", **event} for event in listed]
-    return sorted(events, key=lambda event: event.get("lastTimestamp") or event.get("eventTime") or "")
-
-
-def _subject_uid(event: Object) -> str:
-    """Return the UID of the object that an event is about. Another pod may have had the same name."""
-    return str(event["involvedObject"].get("uid"))

@@ -24,6 +24,9 @@ from ha_counter.settings import Settings
 # earlier one also takes over its fields.
 OWN_NAMESPACE = {"pulumi.com/patchFieldManager": "ha-counter"}
 
+# Stands for the metadata of a namespace if the cluster could not be asked for it.
+NOT_ASKED: Object = {"notAsked": True}
+
 # The settings that the checks read. If some are Outputs, the checks wait for these, but not for images or passwords.
 _INSPECTED = (
     *("context", "kubeconfig", "namespace", "spread", "node_selector", "tolerations", "priority_class_name"),
@@ -69,9 +72,10 @@ def inspect_cluster(all_settings: Settings) -> Inspection:
     except CommandError as error:
         pulumi.log.warn(
             f"Context {context!r} can't be asked whether another stack owns the namespace {namespace}, or others use "
-            f"it. So nothing is checked, and the namespace gets no Pod Security labels. ({error})"
+            f"it. So nothing is checked, and the namespace's labels stay as they are. A new one gets no Pod Security "
+            f"labels. ({error})"
         )
-        return Inspection({"": {"annotations": OWN_NAMESPACE}})
+        return Inspection({"": NOT_ASKED, "-nfs": NOT_ASKED})
     try:
         for warning in check_cluster(cluster, settings):
             pulumi.log.warn(warning)

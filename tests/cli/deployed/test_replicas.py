@@ -1,12 +1,10 @@
 from contextlib import ExitStack
-from types import SimpleNamespace
 
 import pytest
 
-from cli.deployed.replicas import count, may_hold_newest_count, wait_until_clients_apply, wait_until_counting
+from cli.deployed.replicas import count, may_hold_newest_count, wait_until_counting
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
 from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment
-from tools import waiting
 
 KNOWS_COUNT = {"count": 7, "remembers_count": True}
 REMEMBERS = {"count": None, "remembers_count": True}
@@ -64,29 +62,3 @@ def test_count_is_read_where_no_token_is_needed(variables, port):
         kube.put({**kube.find("Pod", "counter-1"), "spec": spec(**variables)})
 
         assert count(kube, NAMESPACE) == 7
-
-
-@pytest.mark.parametrize(
-    ("variables", "waits"), [({}, 1), ({"COUNTER_CLIENTS": "old"}, 1), ({"COUNTER_CLIENTS": "new"}, 0)]
-)
-def test_stopping_replica_with_other_clients_is_awaited(monkeypatch, variables, waits):
-    kube = FakeDeployment()
-    kube.add_pod("counter", local_port=0)
-    pod = kube.find("Pod", "counter-1")
-    template = {"spec": spec(COUNTER_CLIENTS="new")}
-    kube.put(
-        {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": pod["metadata"], "spec": {"template": template}}
-    )
-    stopping = {**pod, "metadata": {**pod["metadata"], "deletionTimestamp": "now"}, "spec": spec(**variables)}
-    kube.put(stopping)
-    sleeps = []
-
-    def end_pod(seconds):
-        sleeps.append(seconds)
-        kube.put({**stopping, "status": {"phase": "Succeeded"}})
-
-    monkeypatch.setattr(waiting, "time", SimpleNamespace(monotonic=lambda: 0.0, sleep=end_pod))
-
-    wait_until_clients_apply(kube, NAMESPACE)
-
-    assert len(sleeps) == waits

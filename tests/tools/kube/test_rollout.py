@@ -3,6 +3,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from ha_counter import rollouts
 from tests.tools.in_memory_kube import InMemoryKube
 from tools.errors import CommandError
 from tools.kube import rollout
@@ -176,12 +177,12 @@ def test_stuck_old_pod_comes_with_command(stuck):
 
     pod["metadata"]["labels"]["controller-revision-hash"] = "old"
     stuck.put(pod)
-    [sentence] = [each for each in rollout.problems(stuck, "app", "") if "StatefulSet" in each]
+    [sentence] = [each for each in rollouts.problems(stuck, "app", "") if "StatefulSet" in each]
     assert sentence.endswith(command)
 
     pod["metadata"]["labels"]["controller-revision-hash"] = "new"
     stuck.put(pod)
-    assert command not in "".join(rollout.problems(stuck, "app", ""))
+    assert command not in "".join(rollouts.problems(stuck, "app", ""))
 
 
 def test_first_image_pull_may_take_long(stuck):
@@ -216,10 +217,24 @@ def test_pod_that_comes_and_goes_is_no_progress(kube, monkeypatch):
 
 def test_problems_names_unfinished_workload(stuck):
     stuck.put(event("web-1-a", "FailedScheduling", "no room"))
-    [problem] = rollout.problems(stuck, "app", "")
+    [problem] = rollouts.problems(stuck, "app", "")
     assert problem == "Deployment app/web: 1 of 3 pods ready: web-1-a: no room"
     stuck.put(workload(ROLLED_OUT))
-    assert not [*rollout.problems(stuck, "app", "")]
+    assert not [*rollouts.problems(stuck, "app", "")]
+
+
+@pytest.mark.parametrize(
+    ("reason", "later"),
+    [
+        ("FailedScheduling", {"spec": {"nodeName": "node1"}}),
+        ("FailedMount", {"status": {"containerStatuses": [{"state": {"running": {}}}]}}),
+    ],
+)
+def test_problem_that_is_over_is_no_reason(stuck, reason, later):
+    stuck.put(event("web-1-a", reason, "for a moment"))
+    assert "for a moment" in rollout_error(stuck)
+    stuck.put(stuck.find("Pod", "web-1-a") | later)
+    assert "nothing says why" in rollout_error(stuck)
 
 
 def test_progress_of_another_workload_extends_wait(kube, monkeypatch):

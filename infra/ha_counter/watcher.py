@@ -1,0 +1,134 @@
+"""A look at the cluster while Pulumi deploys. The provider's own wait only knows that a workload is not ready yet."""
+
+import asyncio
+import re
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from datetime import UTC, datetime
+from functools import cached_property
+
+import pulumi
+
+from ha_counter import rollouts
+from ha_counter.errors import CommandError
+from ha_counter.kube import Cluster, Object
+from ha_counter.objects import PART_OF_SELECTOR, named, selector_of
+from ha_counter.outputs import cluster_address
+from ha_counter.settings import Settings
+from ha_counter.shared import PORTS, Workload
+
+# Seconds between two looks, and for which a problem must last before it is a warning. Most end by themselves sooner.
+INTERVAL = 5.0
+PATIENCE = 15.0
+
+# Seconds between two looks at replicas that stop, which takes them about ten.
+_STOP_INTERVAL = 0.5
+
+# Pods fail their probes while they start, and while they wait for others.
+_FAILED_PROBE = re.compile(r"\S+: (Readiness|Startup) probe ")
+
+
+async def watch(
+    settings: Settings,
+    namespace: str,
+    backup: pulumi.Resource | None,
+    members: pulumi.Resource,
+    replicas: pulumi.Resource,
+) -> None:
+    """Warn about lasting problems until Pulumi is done with the replicas, and then wait for old ones to end.
+
+    Raises pulumi.RunError if the replicas exist only in the stack's state.
+    """
+    address = await cluster_address(settings)
+    if address is None or pulumi.runtime.is_dry_run():
+        return
+    watcher = _Watcher(*address, namespace)
+    deployed = {each: asyncio.ensure_future(each.urn.future()) for each in (backup, members, replicas) if each}
+    all_deployed = asyncio.gather(*deployed.values())
+    while not (await asyncio.wait([all_deployed], timeout=INTERVAL))[0]:
+        # Until backup is deployed, the controller would only advise people to repair it.
+        asks_controller = (backup is None or deployed[backup].done()) and not deployed[members].done()
+        for warning in await asyncio.to_thread(watcher.new_warnings, asks_controller):
+            pulumi.log.warn(warning)
+    await all_deployed
+    with suppress(CommandError):  # the user may not list pods
+        await asyncio.to_thread(watcher.require_replicas)
+        for warning in await asyncio.to_thread(watcher.wait_for_old_replicas):
+            pulumi.log.warn(warning)
+
+
+class _Watcher:
+    """Asks the cluster about one deployment. Its methods block."""
+
+    def __init__(self, kubeconfig: str, context: str, namespace: str) -> None:
+        self._address = context, kubeconfig
+        self._namespace = namespace
+        self._first_seen: dict[str, float] = {}  # by the subject of each present problem
+        self._reported: set[str] = set()
+
+    @cached_property
+    def _cluster(self) -> Cluster:
+        return Cluster(*self._address)
+
+    def new_warnings(self, asks_controller: bool) -> list[str]:
+        """Return the problems that have lasted long enough, each one once."""
+        problems = dict([*self._problems_of_pods(), *(self._urgent_message() if asks_controller else ())])
+        now = time.monotonic()
+        self._first_seen = {subject: self._first_seen.get(subject, now) for subject in problems}
+        lasting = {subject for subject, since in self._first_seen.items() if now - since >= PATIENCE}
+        new, self._reported = lasting - self._reported, lasting
+        return [problems[subject] for subject in sorted(new)]
+
+    def require_replicas(self) -> None:
+        """Raise pulumi.RunError if the cluster lacks what Pulumi has deployed. Raises CommandError, too."""
+        if self._cluster.get(named("Deployment", self._namespace, "counter-deployment")) is None:
+            raise pulumi.RunError(
+                f"The stack's state has the counter, but the namespace {self._namespace} of {self._cluster.context} "
+                "does not. If the cluster was replaced, or the counter was deleted, run `pulumi up --refresh`. The "
+                "count then continues from the volumes or the bucket, if there are any"
+            )
+
+    def wait_for_old_replicas(self) -> list[str]:
+        """Wait for the replicas that are stopping, as they still serve by the old settings. Raises CommandError.
+
+        Returns a warning for each one that is left after its grace period.
+        """
+        deadline = time.monotonic() + max(map(_remaining_grace, self._stopping_replicas()), default=0)
+        while (stopping := self._stopping_replicas()) and time.monotonic() < deadline:
+            time.sleep(_STOP_INTERVAL)
+        return [
+            f"The old replica {pod['metadata']['name']} has not ended, and may still admit the previous `clients`. If "
+            f"its node {pod['spec'].get('nodeName')} is lost, shut that down, and delete it from the cluster"
+            for pod in stopping
+        ]
+
+    def _stopping_replicas(self) -> list[Object]:
+        pods = self._cluster.list("v1", "Pod", self._namespace, selector_of(Workload.COUNTER))
+        return [pod for pod in pods if "deletionTimestamp" in pod["metadata"] and pod["status"]["phase"] == "Running"]
+
+    def _problems_of_pods(self) -> Iterator[tuple[str, str]]:
+        """Yield why pods are not ready. The subject is a reason's first word, because its details change."""
+        for namespace in (self._namespace, f"{self._namespace}-nfs"):
+            with suppress(CommandError):  # the user may not list pods, or has no access to this namespace
+                for workload in rollouts.unfinished(self._cluster, namespace, PART_OF_SELECTOR):
+                    for reason in rollouts.reasons(self._cluster, workload):
+                        if not _FAILED_PROBE.match(reason):
+                            yield reason.split()[0], f"{workload['metadata']['name']} is not ready yet. {reason}"
+
+    def _urgent_message(self) -> Iterator[tuple[str, str]]:
+        """Yield the controller's message if it is urgent. It is its own subject."""
+        service = f"{Workload.CONTROLLER}:{PORTS[Workload.CONTROLLER]['metrics']}"
+        with suppress(CommandError):
+            status = self._cluster.find(
+                f"/api/v1/namespaces/{self._namespace}/services/{service}/proxy/status", service
+            )
+            if status and status["urgent"]:
+                yield status["says"], f"The members are not ready yet. The controller says: {status['says']}"
+
+
+def _remaining_grace(pod: Object) -> float:
+    """Return the seconds until a stopping pod is killed, but at most its grace period, as our clock may be slow."""
+    metadata = pod["metadata"]
+    remaining = datetime.fromisoformat(metadata["deletionTimestamp"]) - datetime.now(UTC)
+    return min(remaining.total_seconds(), float(metadata["deletionGracePeriodSeconds"]))

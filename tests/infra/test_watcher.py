@@ -1,0 +1,91 @@
+"""The warnings with which `pulumi up` says what it waits for. tests/control_plane has those of a real scheduler."""
+
+import pulumi
+import pytest
+
+from ha_counter import watcher
+from ha_counter.objects import PART_OF, named
+from tests.infra import program_run
+from tests.infra.configs import dev_config
+from tests.tools.in_memory_kube import InMemoryKube
+from tests.waiting import wait_until
+
+NAMESPACE = "ha-counter"
+CRASHED = {"state": {"waiting": {}}, "lastState": {"terminated": {"reason": "OOMKilled", "exitCode": 137}}}
+
+
+class StuckCluster(InMemoryKube):
+    """A cluster whose only member is not ready, and whose controller has an urgent message."""
+
+    def __init__(self):
+        super().__init__()
+        self.looks = 0
+        self.add("Deployment", "counter-deployment", spec={"replicas": 0})
+        self.add("StatefulSet", "etcd", spec={"replicas": 2, "selector": {"matchLabels": PART_OF}})
+        self.add("Pod", "etcd-0")
+
+    def add(self, kind, name, **fields):
+        item = {"spec": {}, "status": {}, **named(kind, NAMESPACE, name), **fields}
+        item["metadata"] |= {"uid": name, "generation": 1, "labels": PART_OF}
+        self.put(item)
+
+    def add_event(self, reason, message):
+        self.add("Event", reason, type="Warning", reason=reason, message=message, involvedObject={"uid": "etcd-0"})
+
+    def find(self, path, subject):
+        assert path == f"/api/v1/namespaces/{NAMESPACE}/services/etcd-controller:8082/proxy/status"
+        self.looks += 1
+        return {"says": "the bucket may have a count", "urgent": True}
+
+
+@pytest.fixture
+def cluster(monkeypatch):
+    cluster = StuckCluster()
+    monkeypatch.setattr(watcher, "Cluster", lambda *_: cluster)
+    monkeypatch.setattr(watcher, "INTERVAL", 0.001)
+    monkeypatch.setattr(watcher, "PATIENCE", 0)
+    return cluster
+
+
+@pytest.fixture
+def warnings_of_up(cluster, monkeypatch):
+    """Return a function that runs the program, whose members take five looks of the watcher to be deployed."""
+    warnings, make = [], program_run._Cluster.make
+
+    def make_slowly(self, resource):
+        if (resource.type, resource.name) == ("kubernetes:apps/v1:StatefulSet", "etcd"):
+            wait_until(lambda: cluster.looks >= 5)
+        return make(self, resource)
+
+    monkeypatch.setattr(program_run._Cluster, "make", make_slowly)
+    monkeypatch.setattr(pulumi.log, "warn", lambda text, *_: warnings.append(text))
+    return lambda: program_run.run_program(dev_config()) and warnings
+
+
+def test_urgent_message_is_shown_once(cluster, warnings_of_up):
+    cluster.add_event("Unhealthy", "Readiness probe failed: connection refused")
+
+    assert warnings_of_up() == ["The members are not ready yet. The controller says: the bucket may have a count"]
+
+
+@pytest.mark.parametrize(
+    ("reason", "message"),
+    [("Failed", 'Failed to pull image "hub/etcd:1": not found'), ("FailedAttachVolume", "Multi-Attach error")],
+)
+def test_pod_without_image_or_volume_is_named(cluster, warnings_of_up, reason, message):
+    cluster.add_event(reason, message)
+
+    assert warnings_of_up().count(f"etcd is not ready yet. etcd-0: {message}") == 1
+
+
+def test_crashed_pod_is_named(cluster, warnings_of_up):
+    cluster.add("Pod", "etcd-0", status={"containerStatuses": [CRASHED]})
+
+    assert "etcd is not ready yet. etcd-0 has ended with OOMKilled (137)" in warnings_of_up()
+
+
+def test_brief_problem_is_no_warning(cluster, warnings_of_up, monkeypatch):
+    monkeypatch.setattr(watcher, "PATIENCE", 600)
+    cluster.add_event("FailedScheduling", "pod has unbound immediate PersistentVolumeClaims")
+
+    assert warnings_of_up() == []
