@@ -6,7 +6,7 @@ from contextlib import closing
 
 from controller.record import Wish
 from tests.app.controller.controller_process import following
-from tests.app.controller.simulation import World
+from tests.app.controller.simulation import EVENTS, World, restore_copies
 
 
 def run_script(script, rules):
@@ -49,3 +49,21 @@ def late_order_to_begin(world, late, other):
     world.members[0].is_scheduled = True
     _run_until(other, lambda: other.decision and other.decision.has_effects)
     _run_until(other, lambda version=world.version: world.version > version)
+
+
+def old_copy_after_wrong_data(world, controller, _):
+    """etcd-2 has wrong data, and is replaced. Later, etcd-1 gets an old copy of its volume, and is replaced too."""
+
+    def settle():
+        for _ in range(80):
+            for _ in range(5):
+                controller.switch()
+            world.advance()
+        assert world.is_settled()
+
+    world.run_event("count")
+    EVENTS["corrupt a value"](world, world.members[2])
+    assert world.corrupt_member == 2
+    settle()
+    restore_copies(world, {world.members[1]: world.members[1].copy_volume()})
+    settle()

@@ -923,6 +923,14 @@ def _update_record(world):
         world.controllers[0].switch()
 
 
+def restore_copies(world, copies):
+    """Give members earlier copies of their volumes. They lose data by that, and so may be replaced."""
+    for member, data_dirs in copies.items():
+        member.restore_volume(data_dirs)
+    world.newest_copy = max((data_dir.epoch, data_dir.revision) for data_dir, _ in copies.values())
+    world.corrupt_member = None
+
+
 def _restore_volumes(world, rng):
     """Copy the volumes of a healthy cluster at different moments, and restore some or all of them later.
 
@@ -937,14 +945,13 @@ def _restore_volumes(world, rng):
         _run_some(world, rng, RATES | {"lose volumes": rng.choice([0, 1])}, 20)
         _recover(world, Counter())
     _update_record(world)
-    for member, data_dirs in copies.items():
-        member.restore_volume(data_dirs)
+    restore_copies(world, copies)
+    for member in copies:
         member.is_reachable = rng.random() < 0.7
     if len(copies) == len(members) and rng.random() < 0.5:
         world.write(old_record)
         world.backup, world.controllers = rng.choice([old_backup, None]), [world.new_controller()]
     world.bucket.is_readable = rng.random() < 0.5
-    world.newest_copy = max((data_dir.epoch, data_dir.revision) for data_dir, _ in copies.values())
     world.miss_rate = rng.choice([0, 0.2])
     faults = ("toggle reachability", "toggle backup", "new controller", "kill a seed", "replace pods")
     _run_some(world, rng, RATES | {"restart": rng.choice([0, 5])} | dict.fromkeys(faults, 0.5), 200)
