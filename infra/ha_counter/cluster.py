@@ -22,8 +22,8 @@ _FIXED = {
     "etcdTls": "the members' URLs depend on it; docs/upgrading.md shows how to move to TLS",
     "etcdStorage": "Kubernetes does not change the volumes of a StatefulSet",
     "etcdStorageClass": "Kubernetes does not change the volumes of a StatefulSet",
-    "snapshotStorage": "Kubernetes does not change the volumes of a StatefulSet",
-    "snapshotStorageClass": "Kubernetes does not change the volumes of a StatefulSet",
+    "snapshotStorage": "the snapshots' volume is made only once",
+    "snapshotStorageClass": "the snapshots' volume is made only once",
 }
 
 # The ways to other values that keep the count: for the members' volumes, and for all other settings.
@@ -55,11 +55,13 @@ def verified_context(
     texts = pulumi.Output.all(inspection, pulumi.Output.all(**{key: values[key] for key in _FIXED})).apply(
         lambda both: {key: as_text(value) for key, value in both[1].items()}
     )
-    # The NFS server's settings are remembered separately, because a stack may get the server later.
-    server_keys = [key for key in _FIXED if key.startswith("snapshot")]
-    stashed_keys = {"fixed-settings": [key for key in _FIXED if key not in server_keys]}
+    # The settings of the snapshots' volume are remembered separately, because a stack may get that volume later.
+    snapshot_keys = [key for key in _FIXED if key.startswith("snapshot")]
+    stashed_keys = {"fixed-settings": [key for key in _FIXED if key not in snapshot_keys]}
     if settings["snapshot_volume"] == "server":
-        stashed_keys["fixed-snapshot-settings"] = server_keys
+        stashed_keys["fixed-snapshot-settings"] = snapshot_keys
+    elif settings["snapshot_volume"] == "claim" and not settings["snapshot_claim"]:
+        stashed_keys["fixed-claim-settings"] = snapshot_keys
 
     async def refuse_for_new_stack(args: pulumi.ResourceHookArgs) -> None:
         """Raise ValueError if the kubeconfig lacks the context, volumes are too small, or the namespace is taken.
@@ -70,11 +72,12 @@ def verified_context(
         if known_texts is None or inspected is None:
             return  # in a preview
         # If a live stack gets the NFS server later, the size of its members' volumes is not checked, as it can't
-        # change.
-        if args.name == "fixed-snapshot-settings":
-            problems = [*volume_size_problems(_only(server_keys, known_texts))]
-        else:
+        # change. Nor is that of its claim, which may be older than the stash.
+        problems = []
+        if args.name == "fixed-settings":
             problems = [*volume_size_problems(known_texts), *inspected.problems_of_new_stack]
+        elif args.name == "fixed-snapshot-settings":
+            problems = [*volume_size_problems(_only(snapshot_keys, known_texts))]
         if problems:
             raise ValueError("\n  ".join(problems))
 

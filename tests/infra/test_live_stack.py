@@ -35,6 +35,15 @@ def test_refusal_names_a_way_that_keeps_the_count(key, command):
         run_program({**dev_config(), key: "9Gi"}, stashed=FIRST)
 
 
+@pytest.mark.parametrize(("key", "value"), [("snapshotStorage", "9Gi"), ("snapshotStorageClass", "fast")])
+def test_changed_snapshot_claim_is_rejected(key, value):
+    config = {**dev_config(), "snapshotVolume": "claim"}
+    stashed = {stash.name: stash.inputs["input"] for stash in run_program(config).of_type("pulumi:index:Stash")}
+
+    with pytest.raises(CommandError, match=f"{key} is '{value}': it must stay"):
+        run_program({**config, key: value}, stashed=stashed)
+
+
 @pytest.mark.parametrize("preview", [True, False])
 def test_unknown_context_is_rejected_and_not_remembered(preview, tmp_path):
     kubeconfig, registered = tmp_path / "config", []
@@ -55,6 +64,12 @@ def test_live_stack_keeps_small_volumes():
     stashed = {name: {key: SMALL.get(key, value) for key, value in values.items()} for name, values in FIRST.items()}
 
     run_program({**dev_config(), **SMALL}, stashed=stashed)
+
+
+def test_stack_of_earlier_release_keeps_small_claim():
+    config = {**dev_config(), "snapshotVolume": "claim", "snapshotStorage": "500M"}
+
+    run_program(config, stashed={"fixed-settings": FIRST["fixed-settings"]})
 
 
 @pytest.mark.parametrize("preview", [True, False])
