@@ -113,7 +113,7 @@ def counting(system, title, *, may_fail=False):
     assert examine(answers, before, system.fetch_total()).problems == []
 
 
-PREVIOUS_RELEASE = "21cffe34"
+PREVIOUS_RELEASE = "ba430230"  # 1.1.0
 
 
 CONNECT = """

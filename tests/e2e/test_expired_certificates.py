@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from tests.e2e.commands import PREVIOUS_RELEASE, checkout_of, copy_of_checkout, counting, make, uids
+from tests.e2e.commands import checkout_of, copy_of_checkout, counting, make, uids
 from tests.e2e.conftest import CLUSTER
 from tools.errors import CommandError
 from tools.waiting import wait_for
@@ -13,6 +13,9 @@ pytestmark = pytest.mark.long
 
 # Seconds that the certificates last. The `make up` that issues them must end sooner.
 LIFE = 180
+
+# A release whose controller knows nothing of expired certificates.
+EARLIER_RELEASE = "21cffe34"
 
 
 def shorten_certificates(checkout):
@@ -34,9 +37,9 @@ def has_expired(system):
     return False
 
 
-@pytest.mark.parametrize("release", [PREVIOUS_RELEASE, "this one"])
+@pytest.mark.parametrize("release", [EARLIER_RELEASE, "this one"])
 def test_up_repairs_expired_certificates(system, tmp_path, release):
-    checkout = checkout_of(release, tmp_path) if release == PREVIOUS_RELEASE else copy_of_checkout(tmp_path)
+    checkout = checkout_of(release, tmp_path) if release == EARLIER_RELEASE else copy_of_checkout(tmp_path)
     make("up", CLUSTER, shorten_certificates(checkout))
     claims = system.kubectl("get", "pvc", "--output=jsonpath={..uid}")
     members, count_epoch = uids(system.pods("etcd")), system.get_json("/status")["epoch"]
@@ -44,7 +47,7 @@ def test_up_repairs_expired_certificates(system, tmp_path, release):
     with counting(system, f"expired certificates of {release}", may_fail=True):
         wait_for("the end of the certificates", lambda: has_expired(system))
         assert uids(system.ready_pods("etcd")) == members
-        if release != PREVIOUS_RELEASE:
+        if release != EARLIER_RELEASE:
             wait_for("the controller's message", lambda: "expired" in system.get_json("/status")["controller"])
             troubles = " ".join(system.get_json("/status")["troubles"])
             assert ("Certificates have expired" in troubles, "replace-member" in troubles) == (True, False)

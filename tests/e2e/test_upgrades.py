@@ -30,7 +30,9 @@ def images(system):
     ("commit", "its_strategy"),
     [
         (PREVIOUS_RELEASE, "OnDelete"),
-        *(pytest.param(commit, "RollingUpdate", marks=pytest.mark.long) for commit in ("2e9a727", "a718714")),
+        pytest.param("2ff73141", "RollingUpdate", marks=pytest.mark.long),  # 1.0.0
+        pytest.param("a718714", "RollingUpdate", marks=pytest.mark.long),
+        pytest.param("2e9a727", "RollingUpdate", marks=pytest.mark.long),
     ],
 )
 def test_earlier_release_is_restored_and_upgraded(system, tmp_path, commit, its_strategy):
