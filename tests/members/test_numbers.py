@@ -29,6 +29,7 @@ from tests.members.replica_process import replica_process
 from tests.ports import unused_port
 
 PAGE = ROOT / "docs" / "numbers.md"
+PYTHON_RECIPES = ["No gaps", "Sell 500 tickets", "A series for each year", "Continue an old count"]
 TOKEN = "token-of-the-shop"
 
 
@@ -156,20 +157,25 @@ def test_returned_ticket_is_not_held_again(replica):
     assert [buy(), buy()] == [3, None]
 
 
-def test_each_year_has_its_own_series(replica, capsys):
-    invoice_number = run_example("A series for each year", replica)["invoice_number"]
-    assert capsys.readouterr().out == "INV-2026-00001\n"
-    orders = [("order-18", 2026), ("order-19", 2027), ("order-17", 2026)]
-    numbers = [retry(invoice_number, order, date(year, 1, 1)) for order, year in orders]
-    assert numbers == ["INV-2026-00002", "INV-2027-00001", "INV-2026-00001"]
+def test_each_year_has_its_own_series_without_gaps(replica):
+    with closing(Proxy(Endpoint("127.0.0.1", urlsplit(replica).port))) as proxy:
+        shop = run_example("A series for each year", f"http://127.0.0.1:{proxy.endpoint.port}")  # it stores the first
+        numbers = []
+        for year in (2026, 2026, 2027, 2027, 2026, 2027):
+            invoice = shop["add_invoice"]("coffee", date(year, 1, 1))
+            with lost_reply(proxy), pytest.raises(ConnectionError):
+                shop["number_invoices"]()
+            retry(shop["number_invoices"])
+            numbers.append(shop["invoice_number"](invoice).removeprefix("INV-"))
+    assert numbers == ["2026-00002", "2026-00003", "2027-00001", "2027-00002", "2026-00004", "2027-00003"]
 
 
-def test_two_programs_get_different_invoice_numbers(replica):
-    program, numbers = run_example("A series for each year", replica), []
-    for name in ("shop", "till", "shop"):
-        program["PROGRAM"] = name
-        numbers.append(retry(program["invoice_number"], "order-17", date(2030, 1, 1)))
-    assert numbers == ["INV-2030-00001", "INV-2030-00002", "INV-2030-00001"]
+def test_each_year_continues_after_count_is_lost(own_cluster, replica):
+    shop = run_example("A series for each year", replica)
+    own_cluster.etcdctl("del", "--prefix", "n/")
+    invoices = [shop["add_invoice"]("coffee", date(year, 1, 1)) for year in (2027, 2026)]
+    retry(shop["number_invoices"])
+    assert [*map(shop["invoice_number"], invoices)] == ["INV-2027-00001", "INV-2026-00002"]
 
 
 @pytest.mark.parametrize("last", [41999, 5_000_000_000])
@@ -187,6 +193,33 @@ def test_old_count_fails_if_above_is_ignored():
         pytest.raises(RuntimeError, match="ignores `above`"),
     ):
         run_example("Continue an old count", earlier_release.url)
+
+
+def test_old_count_tells_a_repeat_from_an_earlier_release(replica):
+    headers = {"Idempotency-Key": "counted-before"}
+    requests.post(f"{replica}/increment/orders", headers=headers, timeout=TIMEOUT).raise_for_status()
+    with pytest.raises(RuntimeError, match="got 1: this key was counted before"):
+        retry(run_example("Continue an old count", replica)["order_number"], "counted-before")
+
+
+@pytest.mark.skipif(shutil.which("node") is None, reason="`make promtool` installs Node.js, too")
+@pytest.mark.parametrize(
+    ("headings", "printed"),
+    [
+        ([*PYTHON_RECIPES, "JavaScript"], ["1", "INV-2026-00001", "42000", "42001"]),
+        (["JavaScript", *PYTHON_RECIPES], ["1", "1", "INV-2026-00001", "42000"]),
+    ],
+    ids=["in order", "JavaScript first"],
+)
+def test_recipes_work_one_after_the_other(own_cluster, capfd, headings, printed):
+    with replica_process(own_cluster) as url:  # which knows no keys of other tests
+        for heading in headings:
+            if heading == "JavaScript":
+                subprocess.run(["node", "--input-type=module", "-"], input=examples(heading, url)[0], text=True)
+            else:
+                run_example(heading, url)
+    lines = capfd.readouterr().out.splitlines()
+    assert [line for line in lines if not line.startswith("{")] == printed  # the others are the replica's log
 
 
 def test_counter_in_use_is_raised_but_not_lowered(own_cluster, replica):
@@ -219,7 +252,7 @@ def test_javascript_takes_no_login_page_for_a_number():
     assert (done.stdout, "Error: <h1>Log in</h1>" in done.stderr) == ("", True)
 
 
-@pytest.mark.parametrize("heading", ["No gaps", "Sell 500 tickets", "A series for each year", "Continue an old count"])
+@pytest.mark.parametrize("heading", PYTHON_RECIPES)
 def test_python_recipe_sends_token(counter_with_clients, heading, monkeypatch):
     monkeypatch.delenv("COUNTER_TOKEN", raising=False)
     with pytest.raises(HTTPError, match="401"):
