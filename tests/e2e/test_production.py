@@ -48,6 +48,7 @@ def test_production_stack_is_guarded_and_copied(system, stranger, tmp_path):
             "context": system.layout.name,
             "registry": system.layout.registry,
             "namespace": NAMESPACE,
+            "etcdMemoryRequest": "128Mi",  # this machine may have less memory than production's nodes
             "offsiteEndpoint": garage.endpoint,
             "offsiteRegion": REGION,
             "offsiteAccessKeyId": garage.access_key_id,
