@@ -3,8 +3,10 @@
 import shlex
 from contextlib import suppress
 from dataclasses import dataclass
+from pathlib import Path
 
 from ha_counter.kube import RefusedError
+from ha_counter.kubeconfig import is_content
 from ha_counter.objects import members_config, selector_of
 from tools.errors import CommandError
 from tools.kube.kube import Kube
@@ -31,7 +33,9 @@ class Deployment:
         return shlex.join(["kubectl", *self._cluster_flags(), *words])
 
     def _cluster_flags(self) -> list[str]:
-        flags = {"--kubeconfig": self.kubeconfig, "--context": self.kube.context.name}
+        # A kubeconfig's content has credentials.
+        file = str(Path(self.kubeconfig).expanduser()) if self.kubeconfig and not is_content(self.kubeconfig) else ""
+        flags = {"--kubeconfig": file, "--context": self.kube.context.name}
         return [word for flag, value in flags.items() if value for word in (flag, value)]
 
 

@@ -5,7 +5,6 @@ import os
 import shlex
 from dataclasses import dataclass, replace
 from functools import cached_property
-from pathlib import Path
 
 from docker.context import ContextAPI
 
@@ -61,8 +60,8 @@ class Target:
     @property
     def deployment(self) -> Deployment:
         """The deployment, for the code of `ha-counter`."""
-        file = self.layout.kubeconfig if self.layout else self.config["kubeconfig"]
-        return Deployment(self.kube, self.namespace, str(Path(file).expanduser()) if file else "")
+        kubeconfig = str(self.layout.kubeconfig) if self.layout else self.config["kubeconfig"]
+        return Deployment(self.kube, self.namespace, kubeconfig)
 
     def in_namespace(self, namespace: str) -> "Target":
         """Return the same cluster and stack, but with another namespace."""
@@ -78,9 +77,7 @@ class Target:
         """Return the complete `kubectl` command for this cluster, for people to type."""
         if self.layout is not None:
             return shlex.join([".venv/bin/python", "-m", "local", "--cluster", self.layout.name, "kubectl", *words])
-        file = self.config["kubeconfig"]
-        kubeconfig = ["--kubeconfig", str(Path(file).expanduser())] if file else []
-        return shlex.join(["kubectl", *kubeconfig, "--context", self.config["context"], *words])
+        return self.deployment.kubectl_command(*words)
 
     def engine(self, choice: str, *, quiet: bool = False) -> BuiltinEngine | PulumiCli:
         """Return the engine that the user chose, or the one that made the deployment, or Pulumi's if it is installed.

@@ -5,12 +5,14 @@ from unittest.mock import Mock
 
 import pytest
 
+from ha_counter.kubeconfig import find_context
 from local.cluster import cluster
 from local.layout import find_or_create
 from ops import commands
 from ops.former import snapshots as former_snapshots
 from ops.target import Target
 from tests.api_server import write_kubeconfig
+from tests.app.fake_http_server import FakeHttpServer, json_answer
 from tests.command_fixtures import is_reserved
 from tests.ops.clusters import dev
 from tests.ports import unused_port
@@ -70,3 +72,13 @@ def test_stopped_or_missing_kind_cluster_is_explained(tmp_path, context, problem
 
     with pytest.raises(CommandError, match=f"(?s){problem}.*missing or stopped, {command} starts it"):
         _ = Target(dev(context=context, kubeconfig=str(file)), None).kube
+
+
+def test_content_of_kubeconfig_works_and_is_not_shown(tmp_path):
+    with FakeHttpServer({"GET /api/v1": json_answer({"resources": []})}) as server:
+        content = write_kubeconfig(tmp_path, server.url).read_text()
+        target = Target(dev(context="test", kubeconfig=content), None)
+
+        assert find_context(target.deployment.kubeconfig, "test").cluster["server"] == server.url
+        assert target.deployment.command("status") == "ha-counter status --context test --namespace ha-counter"
+        assert target.kubectl_command("version") == "kubectl --context test version"

@@ -11,6 +11,7 @@ import pytest
 import requests
 
 from cli.deployed import backup, cluster_record
+from ha_counter.kubeconfig import Context
 from ha_counter.objects import PART_OF, namespace_object, record_object, stateful_set
 from ha_counter.ownership import OWNER_ANNOTATION, STACK_LABEL
 from local.cluster import cluster, control_plane
@@ -152,6 +153,7 @@ def members(monkeypatch):
     kube.put({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node1"}, "status": status})
     metadata = {"name": "counter-1", "namespace": "ha-counter", "uid": "1"}
     kube.put({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {}})
+    kube.context = Context("kind", "", {}, {})
     monkeypatch.setattr(target, "Kube", lambda *_: kube)
     save_deployment("kind", nodeport=30180, url="http://svc-counter:8080")
     return kube
