@@ -18,11 +18,7 @@ from tools.errors import CommandError
 
 NODES = ["try-control-plane", "try-worker", "try-worker2", "try-worker3"]
 
-DISCOVERY = {
-    "GET /version": json_answer({"gitVersion": "v1.34.4"}),
-    "GET /apis": json_answer({"kind": "APIGroupList", "groups": []}),
-    "GET /api/v1": json_answer({"kind": "APIResourceList", "resources": []}),
-}
+KINDS = json_answer({"kind": "APIResourceList", "resources": [{"name": "pods", "kind": "Pod", "namespaced": True}]})
 
 
 @pytest.fixture(autouse=True)
@@ -55,7 +51,7 @@ def api_server(docker, tmp_path):
     }
     kubeconfig = {f"{key}s": [{"name": "admin", key: entry}] for key, entry in entries.items()}
     (docker / "admin.conf").write_text(yaml.safe_dump(kubeconfig))
-    with FakeHttpServer(dict(DISCOVERY), identity=identities.make("kubernetes")) as server:
+    with FakeHttpServer({"GET /api/v1": KINDS}, identity=identities.make("kubernetes")) as server:
         (docker / "api_port").write_text(str(server.port))
         yield server
 
@@ -101,11 +97,11 @@ def test_kubeconfig_in_home_gets_the_context(docker, home, monkeypatch, has_clus
 def test_api_server_without_permissions_is_awaited(docker, api_server):
     """An API server has no permissions yet in the first seconds after its start."""
     add_stopped_cluster(docker)
-    api_server.answers["GET /version"] = [Answer(b"{}", 403), DISCOVERY["GET /version"]]
+    api_server.answers["GET /api/v1"] = [Answer(b"{}", 403), KINDS]
 
     kind.up("kind-try", "")
 
-    assert api_server.requests.count("GET /version") == 2
+    assert api_server.requests.count("GET /api/v1") == 2
 
 
 def test_port_taken_by_another_program_is_reported(docker):
