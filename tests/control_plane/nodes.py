@@ -28,10 +28,10 @@ class Nodes:
         self.zones: dict[str, str] = {}
         self.lost: set[str] = set()
 
-    def add(self, zone: str, labels: Mapping[str, str] = {}, taints: Sequence[Object] = ()) -> str:
+    def add(self, zone: str, labels: Mapping[str, str] = {}, taints: Sequence[Object] = (), pods: int = 110) -> str:
         """Register a ready node, as its kubelet does, and return its name."""
         name = f"node{next(_NUMBERS)}"
-        room = {"cpu": f"{MILLICORES}m", "memory": f"{MEBIBYTES}Mi", "ephemeral-storage": "100Gi", "pods": "110"}
+        room = {"cpu": f"{MILLICORES}m", "memory": f"{MEBIBYTES}Mi", "ephemeral-storage": "100Gi", "pods": str(pods)}
         labels = {HOSTNAME: name, ARCHITECTURE: "amd64", "kubernetes.io/os": "linux", **labels}
         metadata = {
             "name": name,

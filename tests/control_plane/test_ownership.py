@@ -111,7 +111,7 @@ def test_deployment_is_taken_over_as_documented(make, new_stack, programs, kubec
     assert make("up", "b") == ""
     new_stack.kubectl("wait", "--for=create", "pvc/data-etcd-0")
     before = claims()
-    section = (ROOT / "docs/pulumi.md").read_text().partition("## Stacks and namespaces")[2].partition("\n## ")[0]
+    section = (ROOT / "docs/pulumi.md").read_text().partition("**To take a deployment over**")[2].partition("\n## ")[0]
     stop = "\n".join(re.findall(r"(?m)^[$>] (.*)", section))
 
     shell(stop.replace("NAMESPACE=ha-counter", f"NAMESPACE={new_stack.namespace}"))

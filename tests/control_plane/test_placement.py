@@ -86,6 +86,11 @@ def test_suggested_move_repairs_the_placement(stack, members, move, new_zones, s
 
 
 def test_move_to_the_same_node_fails(stack, move):
+    with pytest.raises(CommandError, match=f"was not moved: its node {node_of(stack, 1)} is the best place"):
+        move(1)
+
+    stack.nodes.add("d", pods=0)  # only the scheduler knows that it has no room
+    wait_for("the new node", lambda: len(placement.read(stack.kube, stack.namespace).available_nodes) == 4)
     with pytest.raises(CommandError, match=f"has landed on node {node_of(stack, 1)} in zone ., where it was before"):
         move(1)
 
