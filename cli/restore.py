@@ -106,7 +106,8 @@ def _chosen_snapshot(choice: Choice, backup: Call) -> Snapshot:
         steps = Steps(["file sent to backup, and verified"])
         with steps.shown(), steps.step("file sent to backup, and verified"):
             return commands.upload(backup, choice.file)
-    if Path(choice.snapshot).suffix or "/" in choice.snapshot or Path(choice.snapshot).is_file():
+    path = Path(choice.snapshot)
+    if path.suffix or "/" in choice.snapshot or path.is_file():
         command = shlex.join(["ha-counter", "restore", "--file", choice.snapshot])
         raise CommandError(f"{choice.snapshot!r} is not a snapshot's name. To restore a file, run `{command}`")
     snapshots: dict[str, Snapshot] = {each["name"]: each for each in commands.overview(backup)["snapshots"]}

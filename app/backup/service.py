@@ -170,8 +170,9 @@ class Backup:
                 totals = import_export.totals_in(file, settings.scratch_dir, settings.identity)
         except DataOperationError as error:
             raise SnapshotError(f"{snapshot.name}: {error}") from error
-        changes = changes_after(settings.snapshots_dir, snapshot.cluster, snapshot.revision)
-        return totals_after(totals, changes) if name == "latest" else totals
+        if name != "latest":
+            return totals
+        return totals_after(totals, changes_after(settings.snapshots_dir, snapshot.cluster, snapshot.revision))
 
     def totals_in_bucket(self) -> dict[str, int | None]:
         """Return the totals that the bucket has now, by the names of their counters. Raises FAILURES."""

@@ -16,8 +16,8 @@ _TIMEOUT = 1.0
 def observe(url: str, identity: Identity | None, record: Record) -> BackupFacts | None:
     """Return backup's snapshots, or None if backup does not answer or has not read its volume yet.
 
-    `identity` is the controller's own, or None without TLS. From the record, backup learns which
-    snapshot it must keep, and which cluster is this deployment's.
+    `identity` is the controller's own, or None without TLS. From the record, backup learns which snapshot it must
+    keep, and which cluster is this deployment's.
     """
     needed = record.open_request.snapshot if record.open_request else ""
     query = urlencode({"needed": needed, "epoch": record.epoch, "cluster": record.cluster_id})

@@ -71,8 +71,8 @@ def verified_context(
         known_texts, inspected = await texts.future(), await inspection.future()
         if known_texts is None or inspected is None:
             return  # in a preview
-        # If a live stack gets the NFS server later, the size of its members' volumes is not checked, as it can't
-        # change. Nor is that of its claim, which may be older than the stash.
+        # Only new volumes are checked, because the size of an existing one can't change. The members' volumes exist
+        # if a live stack gets the NFS server later. The snapshots' claim exists if an earlier release has made it.
         problems = []
         if args.name == "fixed-settings":
             problems = [*volume_size_problems(known_texts), *inspected.problems_of_new_stack]

@@ -73,8 +73,10 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
     # The members' placement is known once they run.
     etcd.stateful_set.urn.apply(lambda _: resolved(settings, warn_about_placement))
     counter = Counter(shared, endpoints, etcd)
-    awaited = backup.service if backup else None, etcd.stateful_set, counter.deployment
-    _: pulumi.Output[None] = namespace_name.apply(lambda name: watch(settings, name, *awaited))
+    backup_service = backup.service if backup else None
+    _: pulumi.Output[None] = namespace_name.apply(
+        lambda name: watch(settings, name, backup_service, etcd.stateful_set, counter.deployment)
+    )
 
     bucket = settings["offsite_url"]
     return {

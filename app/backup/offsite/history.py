@@ -4,8 +4,17 @@ The bucket's newest data are another history's if a second deployment has contin
 began without it, for example because of a mistyped prefix.
 """
 
+from typing import NamedTuple
+
 from backup.offsite.bucket import StoredObject
 from backup.snapshots import Snapshots
+
+
+class _Report(NamedTuple):
+    """Another history's object that the controller has heard of."""
+
+    stored: StoredObject
+    last_epoch: int  # the highest of both histories at that time
 
 
 class History:
@@ -15,8 +24,7 @@ class History:
         self._snapshots = snapshots
         self._present: tuple[int, int] | None = None  # cluster and epoch
         self._seen: dict[int, int] = {}  # the epochs of the clusters that were present since backup started
-        # Another history's data that the controller has heard of, and this deployment's last epoch at that time.
-        self._reported: tuple[StoredObject, int] | None = None
+        self._report: _Report | None = None
         self._has_record = False
 
     @property
@@ -41,20 +49,20 @@ class History:
         """Note the cluster in the controller's record, if its epoch is not 0. `newest` is the bucket's newest object.
 
         The controller is about to hear whether that object is another history's. If so, it begins no more epochs on
-        its own. So a later epoch is a person's, who has either merged the two histories or gone back on purpose.
+        its own. So a later epoch means that a user has either merged the two histories or gone back on purpose.
         """
         if epoch:
             self._note_present(cluster, epoch)
         self._has_record = True
-        if newest and self.is_other(newest) and not (self._reported and self._reported[0].cluster == newest.cluster):
-            self._reported = newest, max(newest.version.epoch, *self._epochs().values())
+        if newest and self.is_other(newest) and not (self._report and self._report.stored.cluster == newest.cluster):
+            self._report = _Report(newest, max(newest.version.epoch, *self._epochs().values()))
 
     def note_running(self, cluster: int, epoch: int) -> None:
         """Note the cluster that answers. Raises OSError."""
         self._note_present(cluster, epoch)
-        if self._reported and epoch > self._reported[1]:
-            self.adopt(self._reported[0])
-            self._reported = None
+        if self._report and epoch > self._report.last_epoch:
+            self.adopt(self._report.stored)
+            self._report = None
 
     def adopt(self, stored: StoredObject) -> None:
         """Make an object's cluster a part of this history. Raises OSError."""
