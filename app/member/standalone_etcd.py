@@ -37,7 +37,7 @@ _MAX_BYTES = 10_000_000
 class DataOperationError(Exception):
     """An operation on etcd's data failed. The text gives the reason, which need not be the data.
 
-    etcd exits in the same way if its data are damaged, if there is too little memory, and if its port is taken.
+    etcd exits in the same way if its data are damaged, and if there is too little memory.
     """
 
 
@@ -158,9 +158,15 @@ def run_standalone(data_dir: Path, first_member: FirstMember, identity: Identity
     If the data dir is empty, the etcd begins a new cluster. `identity` is that of this process, or None without TLS.
     Raises DataOperationError if the etcd does not start.
     """
-    port = _unused_port()
-    arguments = command.standalone(data_dir, first_member, port, identity)
-    with subprocess.Popen(arguments, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, encoding="utf-8") as process:
+    with (
+        _reserved_port() as port,
+        subprocess.Popen(
+            command.standalone(data_dir, first_member, port, identity),
+            stdin=subprocess.DEVNULL,
+            stderr=subprocess.PIPE,
+            encoding="utf-8",
+        ) as process,
+    ):
         try:
             etcd = StandaloneEtcd(port, identity)
             _wait_until_started(process, etcd)
@@ -237,9 +243,17 @@ def _failure_text(program: str, exit_code: int, output: str) -> str:
     return f"{program} fails with {exit_code}: {logged_error[1] if logged_error else reason}"
 
 
-def _unused_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return int(server.getsockname()[1])
+@contextmanager
+def _reserved_port() -> Iterator[int]:
+    """Yield a port at which etcd can listen, and which the system gives to nobody else during the block.
+
+    A port that is only known to be free may be given away, even to etcd itself, which first asks for any port for its
+    peers. This socket never listens, so SO_REUSEADDR lets etcd share its port. On macOS, their addresses must differ.
+    """
+    with socket.socket() as placeholder:
+        placeholder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        placeholder.bind(("", 0))
+        yield placeholder.getsockname()[1]
 
 
 def _range(prefix: str) -> dict[str, object]:

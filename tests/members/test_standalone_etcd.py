@@ -1,14 +1,27 @@
 """The standalone etcd that prepares data for a restore, with data that need special care."""
 
+import socket
+
 import pytest
 
-from member import journal
-from member.command import FirstMember, restore
+from member import command, journal
+from member.command import FirstMember, restore, standalone
 from member.data_dir import database_in
 from member.seeding import last_counted_revision, migrate_format_1
 from member.standalone_etcd import run, run_standalone
 
 FIRST_MEMBER = FirstMember("backup", "http://localhost:2380", "backup")
+
+
+def test_port_is_reserved_until_etcd_listens(programs_on_path, tmp_path, monkeypatch):
+    def standalone_after_rival(data_dir, first_member, port, identity):
+        with socket.socket() as rival, pytest.raises(OSError, match="Address already in use"):
+            rival.bind(("127.0.0.1", port))
+        return standalone(data_dir, first_member, port, identity)
+
+    monkeypatch.setattr(command, "standalone", standalone_after_rival)
+    with run_standalone(tmp_path / "data", FIRST_MEMBER, None) as etcd:
+        assert etcd.read("n/") == b""
 
 
 @pytest.mark.parametrize("alarm", ["NOSPACE", "CORRUPT"])
