@@ -9,7 +9,7 @@ ARG PYTHON_IMAGE=python:3.13-slim-trixie
 ARG ETCD_IMAGE=gcr.io/etcd-development/etcd:v3.7.3
 
 # The release, as in pyproject.toml. Each image names it last, so that a new release builds no layer anew.
-ARG RELEASE=1.1.0
+ARG RELEASE=1.2.0
 
 # The packages of the programs that talk to etcd. They are installed before the code is copied, so that a changed line
 # doesn't install everything again.
