@@ -224,10 +224,10 @@ class Replica:
             return None
         return self._peer_client.commit(address, batch)
 
-    def _read(self, read: Callable[[EpochState, Any], _Answer], queries: Collection[object]) -> _Answer:
+    def _read(self, read: Callable[[EpochState, str, Any], _Answer], queries: Collection[object]) -> _Answer:
         try:
-            if self.has_receipt:
-                return read(self.epoch_state, queries)
+            if (receipt := self._counting_loop.receipt) is not None:
+                return read(self.epoch_state, receipt.key, queries)
         except ReceiptLostError:
             pass
         raise EtcdUnavailableError("this replica has no receipt")

@@ -15,6 +15,10 @@ def unchanged_since(revision: int, prefix: bytes) -> Compare:
     )
 
 
+def exists(key: bytes) -> Compare:
+    return Compare(key=key, target=Compare.MOD, result=Compare.GREATER, mod_revision=0)
+
+
 def has_value(key: bytes, value: bytes) -> Compare:
     return Compare(key=key, target=Compare.VALUE, result=Compare.EQUAL, value=value)
 

@@ -106,7 +106,7 @@ class CountingLoop:
             outcome = read_outcome(self._joiner.epoch_state, _batch_of(increments, receipt))
         except (EtcdError, ReceiptLostError):
             return increments
-        return self._settle_blocking(increments, outcome) if isinstance(outcome, Blocked) else increments
+        return self._settle_blocking(increments, outcome, receipt) if isinstance(outcome, Blocked) else increments
 
     def _count_batch(self, increments: list[PendingIncrement], receipt: OwnReceipt) -> list[PendingIncrement]:
         """Count increments as one batch. Returns those that were not counted only because others blocked the batch."""
@@ -125,7 +125,7 @@ class CountingLoop:
                 self._settle_counted(increments, outcome, receipt)
                 return []
             case Blocked():
-                return self._settle_blocking(increments, outcome)
+                return self._settle_blocking(increments, outcome, receipt)
             case ReceiptGone():
                 self._inbox.put_back(increments)
                 raise ReceiptLostError
@@ -215,7 +215,9 @@ class CountingLoop:
                 raise
             return {receipt: outcome for each in batches for receipt, outcome in commit(state, [each]).items()}
 
-    def _settle_blocking(self, increments: Sequence[PendingIncrement], outcome: Blocked) -> list[PendingIncrement]:
+    def _settle_blocking(
+        self, increments: Sequence[PendingIncrement], outcome: Blocked, receipt: OwnReceipt
+    ) -> list[PendingIncrement]:
         """Settle the increments that kept their batch from being counted, and return the others."""
         self._batches_to_check = _CHECKED_BATCHES
         results = {
@@ -224,7 +226,7 @@ class CountingLoop:
             if each.result_key is not None and each.result_key in outcome.blocking_keys
         }
         try:
-            totals = self._totals_since(results)
+            totals = self._totals_since(results, receipt)
         except (EtcdError, ReceiptLostError):
             self._inbox.put_back(increments)
             raise
@@ -240,7 +242,7 @@ class CountingLoop:
                 remaining.append(increment)
         return remaining
 
-    def _totals_since(self, results: Mapping[PendingIncrement, bytes]) -> dict[str, int | None]:
+    def _totals_since(self, results: Mapping[PendingIncrement, bytes], receipt: OwnReceipt) -> dict[str, int | None]:
         """Return totals of these increments' counters that are no older than their results. None is an invalid one.
 
         Usually, the known totals show that already. If one is below a result, it may only lag, so it is read.
@@ -250,7 +252,7 @@ class CountingLoop:
         doubtful = {
             each.name for each, result in results.items() if keys.first_number(result) > (totals[each.name] or 0)
         }
-        current = read_totals(state, [total_query(name) for name in sorted(doubtful)])
+        current = read_totals(state, receipt.key, [total_query(name) for name in sorted(doubtful)])
         return totals | {name: current[total_query(name)].get(name, 0) for name in doubtful}
 
     def _mark_in_doubt(self, increments: Sequence[PendingIncrement]) -> None:

@@ -1,17 +1,20 @@
 """Reads totals and results for clients.
 
 The replica joined this cluster when its count was complete. As it stays complete, no read has to check that.
+But each read checks that the replica's receipt still exists. A recovery waits only for replicas that had a receipt, so
+it could lose a total that another replica has returned.
 """
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
-from aetcd.rpc import RangeRequest, RequestOp, TxnRequest
+from aetcd.rpc import RangeRequest, RequestOp, TxnRequest, TxnResponse
 
+from counter.protocol.cluster import ReceiptLostError
 from counter.protocol.commit import MAX_OPERATIONS
 from counter.protocol.epoch_state import EpochState, total_in
 from etcd import keys
-from etcd.operations import get, prefix_request
+from etcd.operations import exists, get, prefix_request
 
 
 class TotalsQuery(NamedTuple):
@@ -36,14 +39,14 @@ def page_query(prefix: str, after: str, limit: int) -> TotalsQuery:
     return TotalsQuery(max(matching.key, keys.total_key(after) + b"\0" if after else b""), matching.range_end, limit)
 
 
-def read_totals(state: EpochState, queries: Collection[TotalsQuery]) -> TotalsByQuery:
+def read_totals(state: EpochState, receipt: str, queries: Collection[TotalsQuery]) -> TotalsByQuery:
     """Return the totals for all queries. Raises ReceiptLostError and EtcdError."""
     totals: dict[TotalsQuery, Mapping[str, int | None]] = {}
     remaining = list(queries)
     while remaining:
         chunk, remaining = remaining[:MAX_OPERATIONS], remaining[MAX_OPERATIONS:]
         gets = [RequestOp(request_range=RangeRequest(key=key, range_end=end, limit=limit)) for key, end, limit in chunk]
-        response = state.cluster.transact(TxnRequest(success=gets))
+        response = _read(state, receipt, gets)
         for query, part in zip(chunk, response.responses, strict=True):
             current_totals = {keys.counter_name(pair.key): total_in(pair) for pair in part.response_range.kvs}
             state.update(current_totals, {}, int(response.header.revision))
@@ -54,12 +57,19 @@ def read_totals(state: EpochState, queries: Collection[TotalsQuery]) -> TotalsBy
     return totals
 
 
-def read_known_keys(state: EpochState, result_keys: Collection[bytes]) -> set[bytes]:
+def read_known_keys(state: EpochState, receipt: str, result_keys: Collection[bytes]) -> set[bytes]:
     """Return those of the keys that have a result. Raises ReceiptLostError and EtcdError."""
     known_keys: set[bytes] = set()
     remaining = list(result_keys)
     while remaining:
         chunk, remaining = remaining[:MAX_OPERATIONS], remaining[MAX_OPERATIONS:]
-        response = state.cluster.transact(TxnRequest(success=[get(key) for key in chunk]))
+        response = _read(state, receipt, [get(key) for key in chunk])
         known_keys.update(pair.key for part in response.responses for pair in part.response_range.kvs)
     return known_keys
+
+
+def _read(state: EpochState, receipt: str, gets: Sequence[RequestOp]) -> TxnResponse:
+    response = state.cluster.transact(TxnRequest(compare=[exists(receipt.encode())], success=gets))
+    if not response.succeeded:
+        raise ReceiptLostError
+    return response

@@ -242,5 +242,7 @@ def _condition_holds(compare: Compare, pairs: dict[bytes, KeyValue]) -> bool:
     if compare.target == Compare.VALUE:
         assert compare.result == Compare.EQUAL
         return pair is not None and bool(pair.value == compare.value)
+    if (compare.target, compare.result, compare.mod_revision) == (Compare.MOD, Compare.GREATER, 0):
+        return compare.key in pairs
     assert (compare.target, compare.result) == (Compare.MOD, Compare.EQUAL)
     return (pair.mod_revision if pair else 0) == int(compare.mod_revision)

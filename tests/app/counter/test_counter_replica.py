@@ -189,6 +189,15 @@ def test_increment_after_expired_lease_is_counted(start, store):
     assert value_of(replica.increment()) == 1
 
 
+def test_total_is_not_read_after_lease_expired(start, store, monkeypatch):
+    """A recovery does not wait for this replica, so it could lose a total that only this replica has returned."""
+    replica = start()
+    monkeypatch.setattr(store, "read", Mock(side_effect=EtcdUnavailableError))  # so it does not notice by itself
+    store.expire(replica._counting_loop.receipt.lease)
+    with pytest.raises(EtcdUnavailableError, match="no receipt"):
+        total(replica)
+
+
 def test_total_never_decreases_unless_counter_is_deleted(start, store):
     replica = start()
     assert value_of(replica.increment(by=6)) == 6

@@ -1,7 +1,8 @@
 """Mutations of the protocol, each without one of its rules. The model must find what goes wrong then.
 
-Two more rules have tests of their own: one matters only if a node's clock is behind (`test_counter_recovery.py`), the
-other one only if three replicas share a transaction (`test_counter_counting.py`).
+Three more rules have tests of their own. One matters only if a node's clock is behind (`test_counter_recovery.py`), and
+one only if three replicas share a transaction (`test_counter_counting.py`). That a read compares the receipt matters in
+too few orders of events (`test_counter_replica.py`).
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -228,7 +229,7 @@ RULES: dict[str, Mutation] = {
         counting, "outcome_from_result", lambda original, result, by, _: original(result, by, None)
     ),
     "a known total that is below a result may only lag": _replacing(
-        counting, "read_totals", lambda _, state, queries: {query: {} for query in queries}
+        counting, "read_totals", lambda _, state, receipt, queries: {query: {} for query in queries}
     ),
     "another count epoch forgets larger totals": _replacing(EpochJoiner, "_enter_epoch", _keep_all_totals),
     "a deleted counter begins at 0 again": _replacing(

@@ -232,7 +232,7 @@ class Replica:
             return
         with suppress(EtcdError, ReceiptLostError):
             largest_seen, seen_since = self.largest_seen.copy(), self.world.seen_since.get(increment.name)
-            total = read_totals(state, [query])[query].get(increment.name, 0)
+            total = read_totals(state, receipt.key, [query])[query].get(increment.name, 0)
             # If this has changed, the key may have been deleted when it was read.
             if seen_since == self.world.seen_since.get(increment.name):
                 self._check_seen(increment.name, total, largest_seen)
