@@ -125,14 +125,17 @@ def _updated_record(record: Record, kubernetes: KubernetesFacts, quorum: QuorumF
     voters = frozenset(
         listed.member for listed in quorum.listed_members if listed.is_voter and listed.member is not None
     )
-    # A voter gets data on another claim only after it was removed. Until then, the record keeps its first claim.
-    claim_uids = {member: claim.uid for member, claim in kubernetes.claims.items()} | dict(record.claim_uids)
+    learners = {listed.member for listed in quorum.listed_members if not listed.is_voter}
+    # A voter gets data on another claim only after it was removed and added again, as a learner. Until then, the record
+    # keeps its first claim.
+    present_claim_uids = {member: claim.uid for member, claim in kubernetes.claims.items() if member in voters}
+    claim_uids = present_claim_uids | dict(record.claim_uids)
     return replace(
         record,
         epoch=quorum.epoch,
         cluster_id=quorum.cluster_id,
         voters=voters,
-        claim_uids={member: uid for member, uid in claim_uids.items() if member in voters},
+        claim_uids={member: uid for member, uid in claim_uids.items() if member not in learners},
         seed_pod_uid="",
         min_etcd_version=quorum.min_etcd_version,
         size=max([kubernetes.members_wanted, kubernetes.replicas, *(member + 1 for member in kubernetes.claims)]),

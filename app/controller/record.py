@@ -57,7 +57,7 @@ class Record:
     request: ManualRequest | None = None  # the last one, unless it was withdrawn
     progress: RequestProgress = RequestProgress()
     min_etcd_version: tuple[int, ...] = ()  # the oldest that could read the data then; (): unknown
-    # The UID of the claim on which each voter got its data. If it has data on another claim, these are a copy.
+    # The UID of the claim on which each voter, or removed voter, got its data. Data on another claim are a copy.
     claim_uids: Mapping[int, str] = field(default_factory=dict)
 
     @property
