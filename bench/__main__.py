@@ -57,7 +57,7 @@ class Target:
     database: str = "etcd"  # the workload that keeps its count, or "" if the target runs outside of the cluster
 
 
-COUNTER, LIMIT = Target("the counter"), Target("the limit", 30181)
+COUNTER, LIMIT = Target("the counter"), Target("the limit", 30181, database="limit")
 STANDALONE = Target("the counter, as `make run`", 19999, database="")
 TARGETS = (
     LIMIT,
@@ -65,7 +65,7 @@ TARGETS = (
     COUNTER,
     Target("the counter, with an Idempotency-Key each", keyed=True),
     Target("the counter, 1,000 of them at once", path="/increment/orders-NUMBER"),
-    Target("a lock for each request", 30181, "/lock/increment"),
+    Target("a lock for each request", 30181, "/lock/increment", database="limit"),
     # These two need no etcd, which may still be busy with clients that waited for the lock.
     Target("PostgreSQL", 30182, database="postgres"),
     Target("Redis", 30183, database="redis"),

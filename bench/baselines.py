@@ -23,9 +23,10 @@ from tools.waiting import wait_for
 
 PROGRAMS = Path(__file__).parent / "programs"
 
-# For each program: the number of its pods, its port, and its port on every node (0: any).
+# For each program: the number of its pods, its port, and its port on every node (0: any). `System.pods` would not
+# find a program that has the name of one of the counter's workloads, such as "etcd".
 WORKLOADS = {
-    "etcd": (1, 8080, 30181),
+    "limit": (1, 8080, 30181),
     "postgres": (1, 5432, 0),
     "postgres-app": (3, 8080, 30182),
     "redis": (1, 6379, 0),
