@@ -23,8 +23,8 @@ from tools.waiting import wait_for
 
 PROGRAMS = Path(__file__).parent / "programs"
 
-# For each program: the number of its pods, its port, and its port on every node (0: any). `System.pods` would not
-# find a program that has the name of one of the counter's workloads, such as "etcd".
+# For each program: the number of its pods, its port, and its port on every node (0: any).
+# None may be named like a workload of the counter: `System.pods("etcd")` finds only the counter's own pods.
 WORKLOADS = {
     "limit": (1, 8080, 30181),
     "postgres": (1, 5432, 0),
