@@ -2,7 +2,6 @@
 
 import json
 import shutil
-import tarfile
 import time
 from contextlib import closing, contextmanager
 
@@ -15,7 +14,7 @@ from etcd.operations import delete
 from local.garage import BUCKET, running_garage
 from service.web import call
 from tests.members.cluster import TIMEOUT, wait_until
-from tests.members.healing.deployment import BACKUP_METRICS_URL, BACKUP_URL, FORMATS
+from tests.members.healing.deployment import BACKUP_METRICS_URL, BACKUP_URL, unpack_format
 from tests.members.healing.second_deployment import SHARED_HOST, count_elsewhere, make_link
 from tests.members.healing.steps import (
     ENDPOINTS,
@@ -255,8 +254,7 @@ def rehearsal(deployment, rng):
 
 def stored_bucket(deployment, rng):
     """A bucket that release ba430230 wrote, which is format 4, continues all counters and knows all keys."""
-    with tarfile.open(FORMATS / "4.tar.xz") as archive:
-        archive.extractall(deployment.folder, filter="data")
+    unpack_format("4", deployment.folder)
     expected, objects = json.loads((deployment.folder / "told.json").read_text()), deployment.folder / "bucket"
     with running_garage(deployment.folder / "garage") as garage:
         for file in filter(lambda path: path.is_file(), objects.rglob("*")):

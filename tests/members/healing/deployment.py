@@ -47,7 +47,7 @@ _FAILED_STARTS_LIMIT = 4
 _CRASH_BACKOFF = 10.0
 _POLL_INTERVAL = 0.05
 _APP = Path(__file__).parents[3] / "app"
-FORMATS = Path(__file__).parent / "formats"
+_FORMATS = Path(__file__).parent / "formats"
 
 
 # The folder with etcd's programs, here as in containers.
@@ -276,17 +276,24 @@ class FakeKubernetes:
             self.pods[member].is_on_lost_node = False
 
 
+def unpack_format(data_format, folder, only=""):
+    """Unpack what an earlier release stored into the folder. `only`: the beginning of the paths to unpack."""
+    with tarfile.open(_FORMATS / f"{data_format}.tar.xz") as archive:
+        # Python has filters from 3.11.4 on, and Debian 12 has 3.11.2.
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)
+        archive.extractall(folder, [entry for entry in archive if entry.name.startswith(only)])
+
+
 class Deployment:
     """Members, a controller and backup, which run as long as this process."""
 
     def __init__(self, folder, data_format="", **backup_variables):
         """`data_format`: the number of an archive in `formats`, with volumes and the record of an earlier release."""
         self.backup_variables = backup_variables
-        self.folder, self._format_archive = folder, FORMATS / f"{data_format}.tar.xz"
+        self.folder, self._data_format = folder, data_format
         self.kubernetes = FakeKubernetes(folder, 0 if data_format else 3)
         if data_format:
-            with tarfile.open(self._format_archive) as archive:
-                archive.extractall(folder, filter="data")
+            unpack_format(data_format, folder)
             self.kubernetes.record = parse_record(json.loads((folder / "record.json").read_text()))
             self.kubernetes.volumes = {n: Volume(f"claim-{n}", folder / f"volume-{n}") for n in range(3)}
             self.kubernetes.replicas = self.kubernetes.members_wanted = 3
@@ -336,9 +343,7 @@ class Deployment:
     def unpack_snapshots(self):
         """Restore backup's volume as the earlier release left it."""
         shutil.rmtree(self.folder / "snapshots")
-        with tarfile.open(self._format_archive) as archive:
-            snapshots = [member for member in archive.getmembers() if member.name.startswith("./snapshots")]
-            archive.extractall(self.folder, snapshots, filter="data")
+        unpack_format(self._data_format, self.folder, only="./snapshots")
 
     def start_controller(self):
         """Start a new controller, which knows only the record."""
