@@ -143,7 +143,8 @@ FORMER_PYTHON = [*RUN, "--with=requests", "--with=urllib3<2", "python"]
         pytest.param(FORMER_PYTHON, id="urllib3 1.26", marks=pytest.mark.long),
     ],
 )
-def test_python_client_repeats_until_it_has_a_value(server, python):
+def test_python_client_repeats_until_it_has_a_value(server, python, monkeypatch):
+    monkeypatch.delenv("PYTHONWARNDEFAULTENCODING", raising=False)  # `make unit` sets it, and pip would print a warning
     server.answers[PATH] = [*[Answer(b"", 503)] * 4, Answer(json.dumps({"value": COUNTED}).encode())]
     script = f"{client('python')}\nprint(increment('{server.url}/increment'))"
     completed = subprocess.run(
