@@ -32,7 +32,8 @@ def test_each_ticket_is_sold_exactly_once(cluster, rounds):
     for number in range(rounds):
         with running_replicas(cluster.endpoints) as running, ThreadPoolExecutor(CLIENTS) as pool:
             sold = [[] for _ in range(CLIENTS)]
-            buyers = [pool.submit(buy, running, f"tickets-{number}", tickets) for tickets in sold]
+            name = f"tickets-{number}-of-{rounds}"  # both variants of this test may use the same cluster
+            buyers = [pool.submit(buy, running, name, tickets) for tickets in sold]
             wait_until(lambda sold=sold: sum(map(len, sold)) > TICKETS / 5, "tickets are sold")
             leader = cluster.leader()
             leader.kill()
