@@ -109,8 +109,10 @@ def counting(system, title, *, may_fail=False):
         yield
     failed = len(answers) - len(answered(answers))
     print(f"{title}: {failed} of {len(answers)} requests failed, longest gap {longest_gap(answers):.2f} s")
-    assert may_fail or failed_without_waiting(answers) == []
-    assert examine(answers, before, system.fetch_total()).problems == []
+    failures, problems = failed_without_waiting(answers), examine(answers, before, system.fetch_total()).problems
+    # With messages, because pytest shows the values of a failed assertion only in files of tests.
+    assert not problems, problems
+    assert may_fail or not failures, failures
 
 
 PREVIOUS_RELEASE = "ba430230"  # 1.1.0
