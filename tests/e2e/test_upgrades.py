@@ -47,7 +47,7 @@ def test_earlier_release_is_restored_and_upgraded(system, tmp_path, commit, its_
 
 @pytest.mark.long
 def test_kubectl_undoes_members_before_the_controller(system, tmp_path):
-    """Only a release with the same certificates can come back this way, because `up` deletes the Secrets of others."""
+    """This needs an upgrade that keeps the certificates. Otherwise `up` deletes the Secrets of the previous pods."""
     make("up", CLUSTER, checkout_of(PREVIOUS_RELEASE, tmp_path))
     earlier_images = images(system)
     make("up", CLUSTER)
