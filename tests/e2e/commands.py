@@ -115,7 +115,7 @@ def counting(system, title, *, may_fail=False):
     assert may_fail or not failures, failures
 
 
-PREVIOUS_RELEASE = "ba430230"  # 1.1.0
+PREVIOUS_RELEASE = "ad37783c"  # 1.2.0
 
 
 CONNECT = """

@@ -30,6 +30,7 @@ def images(system):
     ("commit", "its_strategy"),
     [
         (PREVIOUS_RELEASE, "OnDelete"),
+        pytest.param("ba430230", "OnDelete", marks=pytest.mark.long),  # 1.1.0
         pytest.param("2ff73141", "RollingUpdate", marks=pytest.mark.long),  # 1.0.0
         pytest.param("a718714", "RollingUpdate", marks=pytest.mark.long),
         pytest.param("2e9a727", "RollingUpdate", marks=pytest.mark.long),
