@@ -148,6 +148,7 @@ def _parse(given: Mapping[str, object], required: Sequence[str]) -> Settings:
         *_missing(valid, required),
         *_ignored(valid),
         *_bucket_without_backup(valid, required),
+        *_rehearsal_on_export(valid),
         *_too_large(valid),
         *_unschedulable(valid),
     ]:
@@ -156,18 +157,23 @@ def _parse(given: Mapping[str, object], required: Sequence[str]) -> Settings:
     for name, type_ in get_type_hints(Settings).items():
         key, parse = config_key(name), _PARSERS.get(type_, str)
         if key in outputs:
-            settings[name] = pulumi.Output.from_input(outputs[key]).apply(partial(_parse_output, key, parse, required))
+            parse_output = partial(_parse_output, key, parse, required, valid)
+            settings[name] = pulumi.Output.from_input(outputs[key]).apply(parse_output)
         else:
             settings[name] = parse(texts[key])
     return cast(Settings, settings)
 
 
-def _parse_output(key: str, parse: Callable[[str], object], required: Sequence[str], value: object) -> object:
+def _parse_output(
+    key: str, parse: Callable[[str], object], required: Sequence[str], plain_texts: Mapping[str, str], value: object
+) -> object:
     """Return the setting that an Output's value stands for. Raises pulumi.RunError, which quotes no secret."""
     text = _setting_text(key, value)
     if problems := [*_problems(key, text), *_missing({key: text}, required)]:
         if key != "clients":  # their problems never quote a token
             problems = [f"{key} is an Output with an invalid value: it must be {_rule(key).allowed}"]
+        raise _settings_error(problems)
+    if problems := [*_rehearsal_on_export({**plain_texts, key: text})]:
         raise _settings_error(problems)
     return parse(text)
 
@@ -251,6 +257,15 @@ def _required_bucket_keys(texts: Mapping[str, str], outputs: Iterable[str]) -> S
 def _bucket_without_backup(texts: Mapping[str, str], required: Sequence[str]) -> Iterator[str]:
     if "offsiteUrl" in required and texts.get("snapshotVolume") == "none":
         yield "snapshotVolume is 'none': it must be server or export or claim, since the bucket gets copies from it"
+
+
+def _rehearsal_on_export(texts: Mapping[str, str]) -> Iterator[str]:
+    """Yield a problem if a rehearsal may share production's volume, where its snapshots would pass for newer data."""
+    if (texts.get("offsiteReadOnly"), texts.get("snapshotVolume")) == ("true", "export"):
+        yield (
+            "snapshotVolume is 'export': it must be claim or server, since offsiteReadOnly is 'true', and a rehearsal "
+            "must not write to production's volume. Set it to claim, and remove snapshotExport"
+        )
 
 
 def _ignored(texts: Mapping[str, str]) -> Iterator[str]:

@@ -56,6 +56,10 @@ def test_values_are_accepted_as_people_type_them(name, typed, meant):
             {"offsite_read_only": True, "offsite_former_owner": "a/b"},
             ["offsiteFormerOwner is 'a/b': it must be empty, since offsiteReadOnly is 'true'"],
         ),
+        (
+            {"offsite_read_only": True, "snapshot_volume": "export", "snapshot_export": "nas:/prod"},
+            ["snapshotVolume is 'export': it must be claim or server, since offsiteReadOnly is 'true'"],
+        ),
         ({"offsite_url": ""}, ["offsiteUrl is not set"]),
         (
             {"offsite_access_key_id": "", "offsite_secret_access_key": " "},
@@ -122,6 +126,14 @@ def test_bucket_from_same_program_makes_same_resources(tmp_path):
 def test_keys_are_required_with_outputs_too(tmp_path, args, message):
     with pytest.raises(CommandError, match=message):
         run_with(f'HaCounter("mine", ARGS | {args})', tmp_path)
+
+
+def test_rehearsal_on_export_is_refused_with_outputs(tmp_path):
+    plain = BUCKET | {"snapshot_volume": "export", "snapshot_export": "nas:/prod"}
+    with pytest.raises(CommandError, match="a rehearsal must not write to production's volume"):
+        run_with(
+            f'HaCounter("mine", ARGS | {plain} | {{"offsite_read_only": pulumi.Output.from_input(True)}})', tmp_path
+        )
 
 
 def destinations(endpoint):
