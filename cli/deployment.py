@@ -3,11 +3,13 @@
 import shlex
 from contextlib import suppress
 from dataclasses import dataclass
+from itertools import chain
 from pathlib import Path
 
 from ha_counter.kube import RefusedError
 from ha_counter.kubeconfig import is_content
 from ha_counter.objects import members_config, selector_of
+from service.advice import add_flags
 from tools.errors import CommandError
 from tools.kube.kube import Kube
 
@@ -26,17 +28,21 @@ class Deployment:
 
     def command(self, *words: str) -> str:
         """Return a `ha-counter` command for this deployment, for people to type."""
-        return shlex.join(["ha-counter", *words, *self._cluster_flags(), "--namespace", self.namespace])
+        return shlex.join(["ha-counter", *words, *chain(*self._cluster_flags().items()), "--namespace", self.namespace])
 
     def kubectl_command(self, *words: str) -> str:
         """Return a `kubectl` command for this cluster, for people to type."""
-        return shlex.join(["kubectl", *self._cluster_flags(), *words])
+        return shlex.join(["kubectl", *chain(*self._cluster_flags().items()), *words])
 
-    def _cluster_flags(self) -> list[str]:
+    def complete_commands(self, message: str) -> str:
+        """Make the commands in a message act on this deployment. Pods don't know how this machine reaches them."""
+        return add_flags(message, {**self._cluster_flags(), "--namespace": self.namespace})
+
+    def _cluster_flags(self) -> dict[str, str]:
         # A kubeconfig's content has credentials.
         file = str(Path(self.kubeconfig).expanduser()) if self.kubeconfig and not is_content(self.kubeconfig) else ""
         flags = {"--kubeconfig": file, "--context": self.kube.context.name}
-        return [word for flag, value in flags.items() if value for word in (flag, value)]
+        return {flag: value for flag, value in flags.items() if value}
 
 
 def find_deployment(kubeconfig: str, context: str, namespace: str) -> Deployment:

@@ -37,7 +37,7 @@ def move(deployment: Deployment, member: int, yes: bool) -> None:
     _require_safe_move(deployment, member)  # the user may have taken minutes to answer
     _delete_and_wait_for_node(deployment, member)
     cluster_record.wait_until_healthy(
-        kube, namespace, condition=lambda: is_ready(kube.get(named("Pod", namespace, f"etcd-{member}")) or {})
+        deployment, condition=lambda: is_ready(kube.get(named("Pod", namespace, f"etcd-{member}")) or {})
     )
     _check_new_place(deployment, member, old_node)
 
@@ -55,7 +55,7 @@ def _blocking_reason(deployment: Deployment, member: int) -> str:
         return "no other members could keep the count meanwhile. Set etcdMembers to 3 first"
     if not current.prefers_other_zones:
         return "the deployed release does not spread members over zones. Run `pulumi up` first"
-    status = cluster_record.controller_status(kube, namespace)
+    status = cluster_record.controller_status(deployment)
     if status["row"] != Rule.ALL_WELL:
         return f"all members must be healthy, but the controller says: {status['says']}"
     # The controller does not mind an update, nor a member that is about to stop.

@@ -26,8 +26,8 @@ def replace(deployment: Deployment, member: int, yes: bool) -> None:
         request = cluster_record.write_request(kube, namespace, ManualRequest("", Wish.REPLACE, member=member))
     elif (request.wish, request.member) != (Wish.REPLACE, member):
         raise CommandError(
-            f"`{cluster_record.command_for(request)}` is still under way: wait until it is done, or "
-            f"withdraw it with `{WITHDRAW_COMMAND}`"
+            f"`{cluster_record.command_for(deployment, request)}` is still under way: wait until it is done, or "
+            f"withdraw it with {deployment.complete_commands(f'`{WITHDRAW_COMMAND}`')}"
         )
-    cluster_record.wait_until_healthy(kube, namespace, request)
+    cluster_record.wait_until_healthy(deployment, request)
     placement.print_warning(deployment)

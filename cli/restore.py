@@ -1,13 +1,12 @@
 """`restore`: have the controller begin a new epoch with the data of a snapshot or a file, or without any."""
 
-import shlex
 import sys
 from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO
 
 from backup import commands
-from backup.commands import Call, Snapshot
+from backup.commands import Snapshot
 from cli import other_history
 from cli.deployed import cluster_record, losses, replicas, totals
 from cli.deployed.backup import backup_client
@@ -57,21 +56,21 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
     open_request, request = record.open_request, record.request
     if open_request is not None and open_request.wish is Wish.REPLACE:
         raise CommandError(
-            f"`{cluster_record.command_for(open_request)}` is still under way: run it again to wait for it"
+            f"`{cluster_record.command_for(deployment, open_request)}` is still under way: run it again to wait for it"
         )
     if source_count:
         request = cluster_record.write_request(kube, namespace, _confirmed_request(deployment, choice, yes))
     elif request is None or request.wish is Wish.REPLACE:
         raise CommandError(f"no restore is under way: {_SOURCES}")
     else:
-        command = f"`{cluster_record.command_for(request)}`"
+        command = f"`{cluster_record.command_for(deployment, request)}`"
         message = f"waiting for {command}" if open_request else f"{command} has ended; for another one, {_SOURCES}"
         print(message, file=sys.stderr)
     # A deployment whose members have never started has no replicas yet, and gets none if its `up` has ended.
     has_replicas = bool(pods_of(kube, namespace, "counter"))
     try:
         cluster_record.wait_until_healthy(
-            kube, namespace, request, lambda: not has_replicas or replicas.count(kube, namespace) is not None
+            deployment, request, lambda: not has_replicas or replicas.count(kube, namespace) is not None
         )
     except KeyboardInterrupt:
         # The same command would restore a second time, and undo what was counted since the first time.
@@ -98,8 +97,9 @@ def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> Man
     return ManualRequest("", Wish.SNAPSHOT, snapshot["name"], back=is_back)
 
 
-def _chosen_snapshot(choice: Choice, backup: Call) -> Snapshot:
+def _chosen_snapshot(deployment: Deployment, choice: Choice) -> Snapshot:
     """Return the snapshot with the chosen name, or make one of the chosen file."""
+    backup = backup_client(deployment.kube, deployment.namespace)
     if choice.file:
         if choice.file.isatty():
             raise CommandError("--file - reads standard input, which is a terminal: redirect an exported file to it")
@@ -108,7 +108,7 @@ def _chosen_snapshot(choice: Choice, backup: Call) -> Snapshot:
             return commands.upload(backup, choice.file)
     path = Path(choice.snapshot)
     if path.suffix or "/" in choice.snapshot or path.is_file():
-        command = shlex.join(["ha-counter", "restore", "--file", choice.snapshot])
+        command = deployment.command("restore", "--file", choice.snapshot)
         raise CommandError(f"{choice.snapshot!r} is not a snapshot's name. To restore a file, run `{command}`")
     snapshots: dict[str, Snapshot] = {each["name"]: each for each in commands.overview(backup)["snapshots"]}
     if choice.snapshot not in snapshots:

@@ -22,7 +22,8 @@ def take(deployment: Deployment) -> None:
 
 def print_list(deployment: Deployment, output_format: str) -> None:
     overview = commands.overview(backup_client(deployment.kube, deployment.namespace))
-    print(commands.format_overview(overview, output_format))
+    text = commands.format_overview(overview, output_format)
+    print(deployment.complete_commands(text) if output_format == "table" else text)
 
 
 def export(deployment: Deployment, snapshot: str, file: str, overwrite: bool) -> None:

@@ -74,7 +74,10 @@ def print_status(deployment: Deployment, output_format: str = "table") -> int:
         status = replicas.status(deployment.kube, deployment.namespace)
     except CommandError as error:
         raise CommandError("\n".join([str(error), *_controller_message(deployment), *problems])) from error
-    status["troubles"] += problems
+    status["troubles"] = [*map(deployment.complete_commands, status["troubles"]), *problems]
+    offsite = (status.get("backup") or {}).get("offsite")
+    if offsite and offsite["problem"]:
+        offsite["problem"] = deployment.complete_commands(offsite["problem"])
     stored = _first_totals(deployment, status)
     status["named_counters"] = stored.named_counters if stored.is_known else None
     print(json.dumps(status) if output_format == "json" else "\n".join(status_lines(status, stored)))
@@ -84,7 +87,7 @@ def print_status(deployment: Deployment, output_format: str = "table") -> int:
 def _controller_message(deployment: Deployment) -> Iterator[str]:
     """Yield the controller's last decision, if it answers. Without a replica, nothing else says what it waits for."""
     with suppress(CommandError):
-        yield f"The controller says: {cluster_record.controller_status(deployment.kube, deployment.namespace)['says']}"
+        yield f"The controller says: {cluster_record.controller_status(deployment)['says']}"
 
 
 def _first_totals(deployment: Deployment, status: dict[str, Any]) -> Totals:

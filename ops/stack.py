@@ -47,7 +47,7 @@ def up(arguments: argparse.Namespace) -> None:
     if target.layout is not None:
         retained.save_owners(target.layout, target.kube)
     # If their number has changed, the controller adds or removes members one by one.
-    cluster_record.wait_until_healthy(target.kube, target.namespace)
+    cluster_record.wait_until_healthy(target.deployment)
     replicas.wait_until_counting(target.kube, target.namespace)
     print_welcome(target, int(engine.output("nodeport")), engine.output("url"))
 

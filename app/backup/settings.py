@@ -42,6 +42,7 @@ def _parse_endpoint(value: str) -> str:
 class Settings(EtcdSettings):
     """Backup's settings. The volume at `snapshots_dir` may be missing, full or hanging at any time."""
 
+    namespace: str = variable("MY_POD_NAMESPACE", str, "the namespace of this pod, for commands in messages", "")
     snapshots_dir: Path = variable(
         "SNAPSHOTS_DIR", parse_folder, "the absolute path of the folder for snapshots and journal"
     )

@@ -4,7 +4,7 @@ Either the members start with the data that they have, until they are a quorum a
 member begins it, with the newest data or with those that were requested, and the others join it later.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Set
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple
@@ -24,17 +24,16 @@ from controller.decision import (
 from controller.facts import Facts, MemberFacts
 from controller.record import ManualRequest, Record, Wish
 from member.messages import ASIDE_DATA, OWN_DATA, UNKNOWN_REVISION, Begin, DataVersion, Order, SetAside, Start
+from service.epochs import REVISION_BUMP
 
-# Added to the revisions of the restored data with each epoch, so that no revision is used twice. That fails only if the
-# last epoch made as many revisions after its snapshot. At 1,000 per second that takes 11 days, and no snapshot is that
-# old when its epoch ends.
-REVISION_BUMP = 1_000_000_000
-
-# Backup also refuses to answer while it reads its volume or its bucket, which may take minutes.
+# Backup also refuses to answer while it reads its volume or its bucket, which is part of every recovery and may take
+# minutes. The controller can't tell that from a failure, so it suggests no command that would give up backup's data.
 _NO_BACKUP = (
     "backup does not answer, or is still loading its data: `ha-counter snapshots` says which. "
-    "Only if it can't be repaired,"
+    "If it can't be repaired, see docs/recovery.md#the-next-epoch-waits"
 )
+
+_RESTORE_EMPTY = "run `ha-counter restore --empty --count continue`"
 
 
 class _EpochSource(NamedTuple):
@@ -218,7 +217,8 @@ def _other_history_message(situation: _Situation) -> str:
     elif bucket.is_readable:
         advice = (
             "make sure that the other deployment has stopped, and run `ha-counter restore latest`. Each counter then "
-            "continues from the larger of its two totals"
+            "continues from the larger of its two totals. To keep the other deployment instead, see "
+            "docs/recovery.md#merge-two-deployments"
         )
     else:
         advice = unreadable_history_message(bucket)
@@ -248,7 +248,7 @@ def _start_members(situation: _Situation) -> Decision:
             f"{pod_names(seeds)} prepares epoch {situation.record.epoch}, which takes minutes if the database is large"
         )
     if not_answering := situation.not_answering - seeds - situation.facts.expired:
-        sentences.append(no_answer_message(not_answering))
+        sentences.append(no_answer_message(not_answering, situation.facts.expected_back))
     if situation.without_data:
         sentences.append(f"the data of {pod_names(situation.without_data)} are gone")
     rule = Rule.ON_PURPOSE if situation.is_reset_requested else Rule.COME_BACK
@@ -304,28 +304,38 @@ def _blocking_reason(situation: _Situation, source: _EpochSource) -> str:
         return "" if has_data else missing_source_message(situation.request, situation.facts.bucket)
     if situation.request is None and situation.has_restored_volumes and situation.not_answering:
         # Without a time limit, because one copy may take minutes longer to be restored than another.
-        return (
-            f"volumes were restored from copies, and {pod_names(situation.not_answering)} may have newer data. "
-            "Bring back what is missing, or, to go on without it, run `ha-counter restore latest`"
-        )
+        reason = f"volumes were restored from copies, and {pod_names(situation.not_answering)} may have newer data"
+        return reason + _unless_expected_back(situation.not_answering, situation, "run `ha-counter restore latest`")
     if source.name or situation.is_merge:
-        may_begin = backup is not None or situation.request is not None
-        return "" if may_begin else f"{_NO_BACKUP} to go on without its data, run `ha-counter restore latest`"
-    hint_without_data = "to go on without these data, run `ha-counter restore --empty --count continue`"
+        return "" if backup is not None or situation.request is not None else _NO_BACKUP
+    if backup is None:
+        return _NO_BACKUP
+    if backup.bucket.may_have_count:
+        if not backup.bucket.problem:
+            return "the bucket may have a count, and backup is reading it"
+        return (
+            f"the bucket may have a count: {backup.bucket.problem.rstrip('.')}. The count continues as soon as backup "
+            f"can read it. Only to give up the bucket's count, {_RESTORE_EMPTY}"
+        )
     # Members that were removed from etcd's list may have a volume, but no pod.
     if not_answering := situation.not_answering | (
         situation.facts.kubernetes.claims.keys() - situation.facts.members.keys()
     ):
-        missing = f"no answer from {pod_names(not_answering)}, which may have data"
-        return f"{missing}. Bring back what is missing, or, {hint_without_data}"
-    if backup is None:
-        return f"{_NO_BACKUP} {hint_without_data}"
-    if backup.bucket.may_have_count:
-        problem = backup.bucket.problem.rstrip(".") or "backup is reading it"
-        return f"the bucket may have a count: {problem}. Or, {hint_without_data}"
+        reason = f"no answer from {pod_names(not_answering)}, which may have data"
+        return reason + _unless_expected_back(not_answering, situation, _RESTORE_EMPTY)
     if backup.is_empty:
         return ""
-    return f"backup can use none of its files. Run `ha-counter restore --file` with yours, or, {hint_without_data}"
+    return (
+        "backup can use none of its files. If you have an export, run `ha-counter restore --file FILE --count "
+        f"continue`. Only to go on without one, {_RESTORE_EMPTY}"
+    )
+
+
+def _unless_expected_back(members: Set[int], situation: _Situation, advice: str) -> str:
+    """Return sentences that advise how to go on without these members, or "" if waiting is probably enough."""
+    if members & situation.facts.expected_back:
+        return ""
+    return f". Bring back what is missing. Only to give up these data, {advice}"
 
 
 def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: str) -> Decision:

@@ -24,6 +24,7 @@ from controller.observation import ObserveBackup, Observer
 from controller.record import RecordError
 from controller.waiting_members import WaitingMembers
 from member.messages import Join
+from service.advice import add_flags
 
 _log = logging.getLogger(__name__)
 
@@ -94,7 +95,7 @@ class Controller:
             # A member that joins must know the whole list, which has just changed.
             orders = {member: order for member, order in orders.items() if not isinstance(order, Join)}
         self._act(decision)
-        self._waiting_members.answer(reports, orders, decision.message)
+        self._waiting_members.answer(reports, orders, str(self.status["says"]))
         self._waiting_members.allow_to_stop(
             {member: facts.kubernetes.pod_uids[member] for member in decision.allowed_to_stop}
         )
@@ -116,6 +117,7 @@ class Controller:
                 _log.warning("can't do %s, trying again: %s", action, error)  # the next pass decides it again
 
     def _set_status(self, row: str, message: str, *, is_urgent: bool) -> None:
+        message = add_flags(message, {"--namespace": self._kubernetes.namespace})
         if message != self.status["says"]:
             _log.log(logging.WARNING if is_urgent else logging.INFO, "%s", message)
         self.status |= {"row": row, "says": message, "urgent": is_urgent}

@@ -3,7 +3,7 @@
 All of them may be repeated. Each names its target exactly, so that one that comes late does nothing.
 """
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Mapping, Set
 from dataclasses import dataclass, field
 from enum import StrEnum
 
@@ -106,13 +106,13 @@ def pod_names(members: Iterable[int]) -> str:
     return ", ".join(f"etcd-{member}" for member in sorted(members))
 
 
-def no_answer_message(members: Collection[int]) -> str:
-    """Return what people can do about members that don't answer."""
+def no_answer_message(members: Set[int], expected_back: Set[int]) -> str:
+    """Return what operators can do about members that don't answer. For those expected back, waiting is enough."""
     pods = " ".join(f"etcd-{member}" for member in sorted(members))
     # Each command deletes a member's volume, so it must be clear which member it is for.
     commands = [
         f"Only if the node of etcd-{member} is permanently lost, run `ha-counter replace-member {member}`"
-        for member in sorted(members)
+        for member in sorted(members - expected_back)
     ]
     return ". ".join([f"no answer from {pod_names(members)}: `kubectl describe pod {pods}` says why", *commands])
 
@@ -133,9 +133,9 @@ def missing_source_message(request: ManualRequest, bucket: BucketFacts) -> str:
     if request.wish is Wish.MEMBER:
         return (
             f"can't restore from etcd-{request.member}: it does not answer, or has no data. Withdraw the request with "
-            f"`{WITHDRAW_COMMAND}`. To replace a lost member, then run `ha-counter replace-member {request.member}`"
+            f"`{WITHDRAW_COMMAND}`"
         )
     return (
-        f"can't restore {request.snapshot}: backup does not answer, or has no such snapshot. Run "
-        "`ha-counter snapshots` to list what it has, and `ha-counter restore NAME` with another one"
+        f"can't restore {request.snapshot}: backup does not answer, or has no such snapshot. Only if "
+        "`ha-counter snapshots` does not list it, run `ha-counter restore NAME` with another one"
     )

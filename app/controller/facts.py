@@ -90,6 +90,7 @@ class Rollout:
     outdated: frozenset[int] = frozenset()  # an update has yet to replace their pods
     terminating: frozenset[int] = frozenset()  # their pods are being deleted
     on_lost_nodes: frozenset[int] = frozenset()  # Kubernetes gets no answer from their nodes
+    starting: frozenset[int] = frozenset()  # their pods have a node, and wait for their image or volume
 
 
 @dataclass(frozen=True)
@@ -146,6 +147,11 @@ class Facts:
         because no updated pod can reach them.
         """
         return self.serving | (self.kubernetes.rollout.ready - self.expired)
+
+    @property
+    def expected_back(self) -> frozenset[int]:
+        """The members that will probably answer soon, if they don't answer now."""
+        return self.recently_answered | (self.kubernetes.rollout.starting - self.kubernetes.rollout.terminating)
 
     @property
     def voter_count(self) -> int:

@@ -50,7 +50,7 @@ class KubernetesApi:
             config.load_incluster_config()
         except config.ConfigException as error:
             raise UnavailableError(f"the pod has no account for Kubernetes: {error}") from error
-        self._namespace = namespace
+        self.namespace = namespace
         # By default, the client repeats a failed call, which then takes up to four times the timeout.
         configuration = client.Configuration.get_default_copy()
         configuration.retries = 0
@@ -88,7 +88,7 @@ class KubernetesApi:
         if not settings.get("members", "").isdigit():
             raise UnavailableError(
                 f"the ConfigMap {_CONFIG_NAME} does not say how many members there are: {settings}. "
-                "Run `pulumi up` to repair it"
+                "Run `pulumi up --refresh` to repair it"
             )
         members_wanted = int(settings["members"])
         stateful_set = self._call(self._apps.read_namespaced_stateful_set, _WORKLOAD)
@@ -159,7 +159,7 @@ class KubernetesApi:
     def _call(self, method: Callable[..., Any], name: str, **arguments: object) -> Any:  # noqa: ANN401
         """Return Kubernetes' answer, or None if the object does not exist, or is another one by now."""
         try:
-            return method(name, self._namespace, _request_timeout=_TIMEOUT, **arguments)
+            return method(name, self.namespace, _request_timeout=_TIMEOUT, **arguments)
         except ApiException as error:
             if error.status in _TARGET_GONE:
                 return None
@@ -171,7 +171,7 @@ class KubernetesApi:
         """Return a ConfigMap. Raises UnavailableError if it does not exist."""
         live = self._call(read, name)
         if live is None:
-            raise UnavailableError(f"the ConfigMap {name} is missing: run `pulumi up` to create it")
+            raise UnavailableError(f"the ConfigMap {name} is missing: run `pulumi up --refresh` to create it")
         return live
 
     def _read_existing(
@@ -205,6 +205,11 @@ def _parse_rollout(stateful_set: Any, pods: Mapping[int, Any]) -> Rollout:  # no
         # On a lost node, Kubernetes changes only `Ready` of the pods: MarkPodsNotReady in package controller/util/node.
         on_lost_nodes=frozenset(
             member for member, met in conditions.items() if "ContainersReady" in met and "Ready" not in met
+        ),
+        starting=frozenset(
+            member
+            for member, met in conditions.items()
+            if "PodScheduled" in met and pods[member].status.phase == "Pending"
         ),
     )
 

@@ -178,6 +178,6 @@ def _problems(record: Record, facts: Facts, quorum: QuorumFacts) -> Iterator[str
     if missing_or_unhealthy := set(range(facts.kubernetes.members_wanted)) - healthy:
         yield f"waiting for missing or unhealthy members: {pod_names(missing_or_unhealthy)}"
     if not_answering := missing_or_unhealthy - facts.members.keys() - facts.expired:
-        yield no_answer_message(not_answering)
+        yield no_answer_message(not_answering, facts.expected_back)
     if request := record.open_request:
         yield missing_source_message(request, facts.bucket)

@@ -19,6 +19,11 @@ from enum import Enum, auto
 # The epoch of a cluster that was never restored, and has no key `epoch`.
 FIRST_EPOCH = 1
 
+# Added to the revisions of the restored data with each epoch, so that no revision is used twice. That fails only if the
+# last epoch made as many revisions after its snapshot. At 1,000 per second that takes 11 days, and no snapshot is that
+# old when its epoch ends.
+REVISION_BUMP = 1_000_000_000
+
 _COMPLETE = "00"
 
 # Replicas of format 1 take this for a recovery. They can never complete it, because they compare the value with the
@@ -87,6 +92,14 @@ def new_count_epoch(*known: int) -> int:
     A serial number would begin again when all data are lost. Whole seconds fit the 32-bit columns of clients.
     """
     return max(int(time.time()), 1 + max(known, default=0))
+
+
+def first_epoch_of_data(epoch: int, revision: int) -> int:
+    """Return the epoch in which data with this revision began empty. Each later epoch has added REVISION_BUMP.
+
+    The result is too low if the data came from an exported file, or have had a billion changes.
+    """
+    return epoch - revision // REVISION_BUMP
 
 
 def parse_epoch(value: bytes) -> Epoch:

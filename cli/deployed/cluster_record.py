@@ -10,6 +10,7 @@ from collections.abc import Callable
 from dataclasses import asdict, replace
 from typing import Any
 
+from cli.deployment import Deployment
 from controller.record import ManualRequest, Record, RecordError, Wish, parse_record
 from ha_counter.objects import members_config, record_object, stateful_set
 from tools.errors import CommandError
@@ -53,13 +54,13 @@ def _read_data(kube: Kube, config_map: Object) -> dict[str, str]:
     return live.get("data") or {}
 
 
-def command_for(request: ManualRequest) -> str:
+def command_for(deployment: Deployment, request: ManualRequest) -> str:
     """Return the command that makes this manual request."""
     return {
-        Wish.CONTINUE: "ha-counter restore latest",
-        Wish.SNAPSHOT: f"ha-counter restore {request.snapshot}",
-        Wish.EMPTY: "ha-counter restore --empty",
-        Wish.REPLACE: f"ha-counter replace-member {request.member}",
+        Wish.CONTINUE: deployment.command("restore", "latest"),
+        Wish.SNAPSHOT: deployment.command("restore", request.snapshot),
+        Wish.EMPTY: deployment.command("restore", "--empty"),
+        Wish.REPLACE: deployment.command("replace-member", str(request.member)),
         Wish.MEMBER: f"a restore of what etcd-{request.member} has",
     }[request.wish]
 
@@ -71,9 +72,10 @@ def write_request(kube: Kube, namespace: str, request: ManualRequest) -> ManualR
     return request
 
 
-def controller_status(kube: Kube, namespace: str) -> dict[str, Any]:
+def controller_status(deployment: Deployment) -> dict[str, Any]:
     """Return the controller's last decision: see `Controller.status`. Raises CommandError if it does not answer."""
-    return dict(json.loads(call_workload(kube, namespace, "etcd-controller", 8082, "GET", "/status")))
+    status = json.loads(call_workload(deployment.kube, deployment.namespace, "etcd-controller", 8082, "GET", "/status"))
+    return {**status, "says": deployment.complete_commands(status["says"])}
 
 
 def _is_healthy(kube: Kube, namespace: str, request: ManualRequest | None) -> bool:
@@ -92,7 +94,7 @@ def _is_healthy(kube: Kube, namespace: str, request: ManualRequest | None) -> bo
 
 
 def wait_until_healthy(
-    kube: Kube, namespace: str, request: ManualRequest | None = None, condition: Callable[[], bool] = lambda: True
+    deployment: Deployment, request: ManualRequest | None = None, condition: Callable[[], bool] = lambda: True
 ) -> None:
     """Wait until the members are healthy, and `condition` returns True. Show the controller's status meanwhile.
 
@@ -100,9 +102,9 @@ def wait_until_healthy(
     """
     title, deadline = "all members vote", time.monotonic() + TIMEOUT
     with Steps([title]).shown() as steps, steps.step(title) as report:
-        while not (_is_healthy(kube, namespace, request) and condition()):
+        while not (_is_healthy(deployment.kube, deployment.namespace, request) and condition()):
             try:
-                status = str(controller_status(kube, namespace)["says"])
+                status = str(controller_status(deployment)["says"])
             except CommandError as error:
                 status = str(error)
             if time.monotonic() > deadline:

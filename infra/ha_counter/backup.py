@@ -137,6 +137,7 @@ def _pods(
         annotations={**endpoints.annotation, **(_restart_with(access_keys) if access_keys else {})},
         env={
             "MY_POD_NAME": env_from_pod("metadata.name"),
+            "MY_POD_NAMESPACE": env_from_pod("metadata.namespace"),
             "MY_POD_IP": env_from_pod("status.podIP"),
             "ETCD_ENDPOINTS": endpoints.env_source,
             "SNAPSHOTS_DIR": "/snapshots",

@@ -11,7 +11,7 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from ha_counter.checks.inspection import NOT_ASKED, OWN_NAMESPACE, Inspection
 from ha_counter.kube import Object
-from ha_counter.kubeconfig import is_content
+from ha_counter.kubeconfig import command_flags, is_content
 from ha_counter.outputs import resolved
 from ha_counter.settings import Settings, as_text, config_key, volume_size_problems
 
@@ -26,16 +26,7 @@ _FIXED = {
     "snapshotStorageClass": "the snapshots' volume is made only once",
 }
 
-# The ways to other values that keep the count: for the members' volumes, and for all other settings.
 _MEMBER_VOLUME_KEYS = {"etcdStorage", "etcdStorageClass"}
-_REPLACE_MEMBERS = (
-    "run `pulumi destroy`, which keeps the volumes, deploy again, and run `ha-counter replace-member N` "
-    "for each member (docs/operations.md#other-volumes-for-the-members)"
-)
-_MOVE_COUNT = (
-    "move it to a new stack with `ha-counter export FILE` and `ha-counter restore --file FILE` "
-    "(docs/operations.md#moving-to-another-cluster)"
-)
 
 
 def verified_context(
@@ -108,10 +99,28 @@ def _context_if_unchanged(texts: Mapping[str, str], inspection: Inspection, *sta
         problems = [
             f"{key} is {texts[key]!r}: it must stay {deployed[key]!r}, because {_FIXED[key]}" for key in changed
         ]
-        way = _REPLACE_MEMBERS if _MEMBER_VOLUME_KEYS.issuperset(changed) else _MOVE_COUNT
-        advice = f"Set the old values. To get the new ones and keep the count, {way}."
+        advice = _advice_for_change(changed, {**texts, **deployed}, texts)
         raise pulumi.RunError("\n  ".join([f"A live stack can't be changed like this. {advice}", *problems]))
     return texts["context"]
+
+
+def _advice_for_change(changed: Sequence[str], old: Mapping[str, str], new: Mapping[str, str]) -> str:
+    """Return how to get the new values of fixed settings without losing the count."""
+    old_flags, new_flags = (command_flags(each["context"], each["namespace"]) for each in (old, new))
+    if _MEMBER_VOLUME_KEYS.issuperset(changed):
+        way = (
+            "run `pulumi destroy`, which keeps the volumes, deploy again, and run `ha-counter replace-member N "
+            f"{old_flags}` for each member (docs/operations.md#other-volumes-for-the-members)"
+        )
+    else:
+        way = (
+            f"move it to a new stack with `ha-counter export FILE {old_flags}` and `ha-counter restore --file FILE "
+            f"{new_flags}` (docs/operations.md#moving-to-another-cluster)"
+        )
+    advice = f"Set the old values. To get the new ones and keep the count, {way}."
+    if "context" in changed:
+        advice += ' If the old cluster is lost, follow "The cluster is gone" (docs/recovery.md#the-cluster-is-gone).'
+    return advice
 
 
 def make_provider(

@@ -5,6 +5,7 @@ CommandError. Source: tools/clientcmd/loader.go and client_config.go in Kubernet
 """
 
 import os
+import shlex
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -46,6 +47,11 @@ class _File(NamedTuple):
     def save(self) -> None:
         if self.path:
             self.path.write_text(yaml.safe_dump(self.content), encoding="utf-8")
+
+
+def command_flags(context: str, namespace: str) -> str:
+    """Return the flags with which `ha-counter` and `kubectl` reach a namespace. The context may be ""."""
+    return shlex.join([*(["--context", context] if context else []), "--namespace", namespace])
 
 
 def is_content(kubeconfig: str) -> bool:

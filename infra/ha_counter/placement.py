@@ -1,12 +1,12 @@
 """The placement of a deployment's members: their zones and nodes, and whether one of these has the quorum."""
 
 import operator
-import shlex
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from ha_counter.kube import Cluster
+from ha_counter.kubeconfig import command_flags
 from ha_counter.nodes import HOSTNAME, ZONE, Node, NodeFilter, labels_of
 from ha_counter.objects import selector_of, stateful_set
 
@@ -112,8 +112,7 @@ def problems(cluster: Cluster, namespace: str, command_to_move: Callable[[int], 
 
 def move_command(context: str, namespace: str, member: int) -> str:
     """Return the command that moves a member, as the program's messages name it."""
-    cluster = ["--context", context] if context else []
-    return shlex.join(["ha-counter", "move-member", str(member), *cluster, "--namespace", namespace])
+    return f"ha-counter move-member {member} {command_flags(context, namespace)}"
 
 
 def find_crowding(member_nodes: Mapping[int, Node], label: str, limit: int) -> Crowding | None:

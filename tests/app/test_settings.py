@@ -18,6 +18,7 @@ def test_unset_variables_have_defaults():
     common = {"pod": "pod-1", "pod_ip": "10.201.1.7", "port": 8080, "metrics_port": 8082, "log_level": "info"}
     common["identity"] = None
     assert asdict(read_settings(backup.Settings, BACKUP)) == common | {
+        "namespace": "",
         "etcd_endpoints": ({"host": "etcd0", "port": 2379, "identity": None},),
         "snapshots_dir": Path("/snapshots"),
         "scratch_dir": Path("/scratch"),

@@ -1,6 +1,7 @@
 """`restore` and `replace-member`."""
 
 import io
+import re
 import sys
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -14,6 +15,8 @@ from tests.cli.deployed import fake_backup
 from tests.cli.deployed.fake_backup import CONTENT, NAMED
 from tests.cli.deployed.fake_deployment import NAMESPACE, RECORD, FakeDeployment
 from tests.terminal import answer_questions
+
+FLAGS = "--context prod --namespace ha-counter"
 
 
 @pytest.mark.parametrize(
@@ -48,7 +51,10 @@ def test_restore_is_requested_and_awaited(run, kube, capsys, words, request_):
         (["snapshot-3"], "no snapshot 'snapshot-3'; there are latest, snapshot-1, snapshot-2"),
         (["latest", "--count=back"], "with latest, the count always continues"),
         ([], "say what to restore: latest, a snapshot's name, --file FILE or --empty"),
-        (["my count.db"], "is not a snapshot's name. To restore a file, run `ha-counter restore --file 'my count.db'`"),
+        (
+            ["my count.db"],
+            f"To restore a file, run `ha-counter restore --file 'my count.db' {FLAGS}`",
+        ),
         (["latest", "--empty", "--yes"], "only one source can be restored"),
         (["--empty"], "--count back or --count continue, and --yes"),
     ],
@@ -134,14 +140,14 @@ def test_interrupted_restore_can_be_awaited_again(run, kube, capsys, monkeypatch
     monkeypatch.setattr("cli.deployed.cluster_record.time", SimpleNamespace(monotonic=lambda: 0.0, sleep=sleep))
     with pytest.raises(KeyboardInterrupt, match="the restore goes on; `ha-counter restore --context prod"):
         run("restore")
-    assert "waiting for `ha-counter restore --empty`\n" in capsys.readouterr().err
+    assert f"waiting for `ha-counter restore --empty {FLAGS}`\n" in capsys.readouterr().err
 
     sleep.side_effect = lambda _: kube.patch(RECORD, {}, "")
     assert run("restore") == 0
 
     assert run("restore") == 0, "the restore may have ended before this command"
     output = capsys.readouterr()
-    assert "`ha-counter restore --empty` has ended; for another one, say" in output.err
+    assert f"`ha-counter restore --empty {FLAGS}` has ended; for another one, say" in output.err
     assert "restored: epoch 2" in output.out
 
 
@@ -157,7 +163,7 @@ def test_member_is_replaced(run, capsys, monkeypatch):
     assert "This replaces etcd-1 in namespace ha-counter of context prod" in capsys.readouterr().err
     kube.record = Record(1, request=ManualRequest("a", Wish.EMPTY))
     assert run("replace-member", "1", "--yes") == 1
-    assert "`ha-counter restore --empty` is still under way" in capsys.readouterr().err
+    assert re.search(f"`ha-counter restore --empty {FLAGS}` is still .* `kubectl .* {FLAGS}`", capsys.readouterr().err)
     assert len(kube.manual_requests) == 1
 
 

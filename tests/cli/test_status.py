@@ -50,6 +50,14 @@ def test_status_shows_the_bucket():
     assert "Bucket    newest copy 75 s old; the keys are refused" in lines
 
 
+def test_advice_of_pods_names_this_deployment(run, monkeypatch, capsys):
+    advice = "run `ha-counter restore latest`"  # as release 1.2.0 gives it
+    backup = {**HEALTHY["backup"], "offsite": {"age": None, "problem": advice}}
+    monkeypatch.setattr(replicas, "status", lambda *_: {**HEALTHY, "troubles": [advice], "backup": backup})
+    assert run("status") == 1
+    assert capsys.readouterr().out.count("`ha-counter restore latest --context prod --namespace ha-counter`") == 2
+
+
 def test_status_begins_with_notice_of_rehearsal():
     backup = {**HEALTHY["backup"], "offsite": {"age": None, "problem": None, "read_only": True}}
 

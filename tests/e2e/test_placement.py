@@ -8,6 +8,7 @@ from chaos.clients import incrementing
 from chaos.faults import leader
 from chaos.history import answered, examine
 from cli.deployed.cluster_record import controller_status
+from cli.deployment import Deployment
 from tests.e2e.commands import CHECKOUT, REQUEST_TIMEOUT, failed_without_waiting, make, run
 from tests.e2e.conftest import CLUSTER
 from tools.kube.kube import Kube
@@ -42,4 +43,4 @@ def status():
 def wait_until_all_is_well(system):
     """Wait until the controller, too, has seen that all members are healthy."""
     kube = Kube(system.layout.name, system.layout.kubeconfig)
-    wait_for("all is well", lambda: controller_status(kube, system.namespace)["row"] == "all_well")
+    wait_for("all is well", lambda: controller_status(Deployment(kube, system.namespace))["row"] == "all_well")

@@ -31,8 +31,16 @@ def test_changed_fixed_settings_are_rejected_together(preview):
 
 @pytest.mark.parametrize(("key", "command"), [("etcdStorage", "replace-member N"), ("snapshotStorage", "export FILE")])
 def test_refusal_names_a_way_that_keeps_the_count(key, command):
-    with pytest.raises(CommandError, match=f"keep the count, .*`ha-counter {command}`"):
+    with pytest.raises(
+        CommandError, match=f"keep the count, .*`ha-counter {command} --context ha-counter --namespace ha-"
+    ):
         run_program({**dev_config(), key: "9Gi"}, stashed=FIRST)
+
+
+def test_changed_context_points_to_lost_cluster_steps():
+    advice = r"export FILE --context ha-counter .* --file FILE --context new .*docs/recovery\.md#the-cluster-is-gone"
+    with pytest.raises(CommandError, match=advice):
+        run_program({**dev_config(), "context": "new"}, stashed=FIRST)
 
 
 @pytest.mark.parametrize(("key", "value"), [("snapshotStorage", "9Gi"), ("snapshotStorageClass", "fast")])

@@ -12,13 +12,13 @@ from pathlib import Path
 import grpc
 from aetcd import rpc
 
-from controller.bootstrap import REVISION_BUMP
 from etcd.endpoints import Endpoint
 from etcd.member import MemberClient
 from member.command import FirstMember, restore
 from member.messages import Begin
 from member.seeding import last_counted_revision, write_epoch
 from member.standalone_etcd import run, run_standalone
+from service.epochs import REVISION_BUMP
 from tests import waiting
 from tests.ports import unused_ports
 

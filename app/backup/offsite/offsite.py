@@ -18,6 +18,7 @@ from backup.settings import Settings
 from backup.snapshots import Snapshot, Snapshots
 from etcd.errors import EtcdError
 from member.messages import DataVersion
+from service.advice import add_flags
 
 # Seconds between two passes of each thread. So much, and the time of one upload, is lost with the cluster.
 INTERVAL = 3.0
@@ -58,6 +59,7 @@ class Offsite:
         self._downloader = Downloader(settings, self._bucket, snapshots, write_lock)
         self._owner, self._former_owner = settings.offsite_owner, settings.offsite_former_owner
         self._is_read_only = settings.offsite_read_only
+        self._namespace = settings.namespace
         self._history = History(snapshots)
         self._snapshots = snapshots
         self._recent_snapshot = recent_snapshot
@@ -208,24 +210,25 @@ class Offsite:
         self._is_readable = True
         if other := self._other_history():
             self._allowed_cluster = 0
-            raise OffsiteError(
-                Reason.OTHER_DEPLOYMENT,
+            advice = (
                 f"{self._bucket.url} has another history of the count, in epoch {other.version.epoch}, so this "
                 "deployment uploads nothing. Make sure that the other one has stopped, and run `ha-counter restore "
-                "latest` in this one. Each counter then continues from the larger of its two totals",
+                "latest` in this one. Each counter then continues from the larger of its two totals. To keep the other "
+                "deployment instead, see docs/recovery.md#merge-two-deployments"
             )
+            raise OffsiteError(Reason.OTHER_DEPLOYMENT, add_flags(advice, {"--namespace": self._namespace}))
 
     def _check_owner(self, newest: StoredSnapshot | None) -> None:
         """Raise OffsiteError if this stack may not use a bucket with this newest snapshot."""
-        url = self._bucket.url
+        url, stack = self._bucket.url, self._owner.partition("/")[2]
         if self._is_read_only:
             # A rehearsal under the owner's name would take the bucket over as soon as the setting is removed.
             if newest is None or newest.owner == self._owner:
                 raise OffsiteError(
                     Reason.READ_ONLY,
                     f"{url} gets no uploads, and has {'the count of this stack' if newest else 'no count'}. A "
-                    "rehearsal needs a stack of its own, and production's offsiteUrl. In production, run "
-                    "`pulumi config rm offsiteReadOnly`",
+                    "rehearsal needs a stack of its own, and production's offsiteUrl. If this stack is production, "
+                    f"run `pulumi config rm offsiteReadOnly --stack {stack}`",
                 )
         elif newest and newest.owner not in (self._owner, self._former_owner):
             self._allowed_cluster = 0
@@ -233,7 +236,7 @@ class Offsite:
                 Reason.OTHER_STACK,
                 f"{url} has the count of {newest.owner}, not of {self._owner}. Give this stack another offsiteUrl, or "
                 "set offsiteReadOnly for a rehearsal. Only to take that count over, stop the other stack, and run "
-                f"`pulumi config set offsiteFormerOwner {newest.owner}`",
+                f"`pulumi config set offsiteFormerOwner {newest.owner} --stack {stack}`",
             )
 
     def _upload_snapshot_if_due(self, cluster: int) -> bool:

@@ -22,6 +22,7 @@ from counter.status.history import History
 from counter.status.members import member_statuses
 from etcd.member import MemberClient
 from service import web
+from service.advice import add_flags
 from service.tls import expiry_or_zero
 
 # Seconds for which an answer may be repeated.
@@ -74,18 +75,19 @@ class StatusReader:
         backup = _result_before(deadline, backup_future) or {}
         expiries = {owner: _result_before(deadline, future) for owner, future in expiry_futures.items()}
         expiries |= {"the controller": controller.get(_EXPIRY_FIELD), "backup": backup.get(_EXPIRY_FIELD)}
+        troubles = [
+            *self._certificate_problems(expiries),
+            *problems.of_members(members, has_quorum=totals is not None),
+            *problems.of_counters(self._replica.epoch_state.invalid_totals),
+            *problems.of_room(self._replica.room.used_share),
+            *problems.of_controller(controller),
+            *(problems.of_backup(backup) if backup_url else ()),
+            *problems.of_bucket(backup.get("offsite")),
+        ]
         status = {
             "count": None if totals is None else totals[query].get("", 0),
             "epoch": self._replica.count_epoch or None,
-            "troubles": [
-                *self._certificate_problems(expiries),
-                *problems.of_members(members, has_quorum=totals is not None),
-                *problems.of_counters(self._replica.epoch_state.invalid_totals),
-                *problems.of_room(self._replica.room.used_share),
-                *problems.of_controller(controller),
-                *(problems.of_backup(backup) if backup_url else ()),
-                *problems.of_bucket(backup.get("offsite")),
-            ],
+            "troubles": [add_flags(text, {"--namespace": self._settings.namespace}) for text in troubles],
             "rates": self._history.rates(time.monotonic()),
             "room_used": round(self._replica.room.used_share, 3),
             "pod": self._settings.pod,

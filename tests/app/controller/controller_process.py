@@ -37,6 +37,7 @@ class ControllerProcess(greenlet):
         self.observation, self.is_observation_current = None, False
         self.decision = None
         kubernetes = SimpleNamespace(
+            namespace="",
             read_record=self.read_record,
             write_record=self.write_record,
             observe=lambda _: self.observation.kubernetes,

@@ -67,8 +67,8 @@ SOURCE_EDITS = {
     ),
     "the next epoch waits for backup": (
         bootstrap,
-        "may_begin = backup is not None or situation.request is not None",
-        "may_begin = True",
+        "if backup is not None or situation.request is not None else",
+        "if True else",
     ),
     "an epoch's number is higher than that of all data": (
         bootstrap,

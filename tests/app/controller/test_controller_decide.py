@@ -1,10 +1,10 @@
 """The controller's decision by examples: its messages, and cases that `test_controller_model.py` seldom reaches."""
 
+import re
 from dataclasses import replace
 
 import pytest
 
-from controller.bootstrap import REVISION_BUMP
 from controller.cluster_id import cluster_id
 from controller.decide import decide
 from controller.decision import Add, DeleteClaim, DeletePod, Downgrade, Promote, Remove, Scale
@@ -25,6 +25,7 @@ from controller.record import ManualRequest, Record, RequestProgress, Wish
 from controller.rollout import GRACE_SECONDS
 from etcd.status import Status
 from member.messages import ASIDE_DATA, OWN_DATA, Begin, DataVersion, Join, SetAside, Start
+from service.epochs import REVISION_BUMP
 
 UIDS = {0: "a", 1: "b", 2: "c"}
 KUBERNETES = KubernetesFacts(3, 3, "v", UIDS, {member: Claim(f"claim-{member}") for member in range(3)})
@@ -315,16 +316,46 @@ def test_empty_epoch_begins_only_if_nobody_has_data():
         assert not any(isinstance(order, Begin) for order in orders.values())
 
 
-@pytest.mark.parametrize(
-    ("problem", "reason"), [("the keys are refused.", "the keys are refused"), ("", "backup is reading it")]
-)
-def test_empty_epoch_waits_for_the_bucket(problem, reason):
+def test_empty_epoch_waits_for_the_bucket():
     without_data = {member: waiting(member) for member in range(3)}
-    backup = BackupFacts(bucket=BucketFacts(may_have_count=True, problem=problem))
+    backup = BackupFacts(bucket=BucketFacts(may_have_count=True, problem="the keys are refused."))
     decision = decide_on(without_data, Record(), backup=backup)
     assert (decision.has_effects, decision.is_urgent) == (False, True)
-    assert f"the bucket may have a count: {reason}. Or, to go on without these data, run `" in decision.message
+    assert "the bucket may have a count: the keys are refused. " in decision.message
+    assert "Only to give up the bucket's count, run `ha-counter restore --empty" in decision.message
     assert decide_on(without_data, record_with(Wish.EMPTY), backup=backup).orders == {0: Begin(5, "token", "", 0, 0)}
+
+
+EMPTY_MEMBERS = {member: waiting(member) for member in range(3)}
+TWO_EMPTY = {0: waiting(0), 1: waiting(1)}
+TWO_RUNNING = {1: RUNNING[1], 2: RUNNING[2]}
+
+
+@pytest.mark.parametrize(
+    ("members", "facts"),
+    [
+        pytest.param(EMPTY_MEMBERS, {"backup": BackupFacts(bucket=BucketFacts(0, True))}, id="backup reads its bucket"),
+        pytest.param(EMPTY_MEMBERS, {"backup": None}, id="backup loads the only data"),
+        pytest.param(TWO_EMPTY | {2: waiting(2, DataVersion(4, 9))}, {"backup": None}, id="backup loads newer data"),
+        pytest.param(TWO_RUNNING, {"quorum": ONE_DOWN, "recently_answered": {0}}, id="a member restarts"),
+        pytest.param({}, {"kubernetes": kubernetes_with(starting={0, 1, 2})}, id="all members pull their image"),
+        pytest.param(
+            TWO_EMPTY,
+            {"kubernetes": kubernetes_with(starting={2}), "backup": BackupFacts()},
+            id="the only data are being attached",
+        ),
+    ],
+)
+def test_no_destructive_advice_while_waiting_is_enough(members, facts):
+    message = decide_on(members, **facts).message
+    assert re.search("waits|no answer", message)
+    assert not re.search("ha-counter (restore|replace-member)", message)
+
+
+@pytest.mark.parametrize("rollout", [{}, {"starting": {0}, "terminating": {0}}], ids=["running", "starting"])
+def test_member_on_lost_node_may_be_replaced(rollout):
+    message = decide_on(TWO_RUNNING, quorum=ONE_DOWN, kubernetes=kubernetes_with(**rollout)).message
+    assert message.endswith("Only if the node of etcd-0 is permanently lost, run `ha-counter replace-member 0`")
 
 
 def test_unreadable_bucket_does_not_delay_other_data():

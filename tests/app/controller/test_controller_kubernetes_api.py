@@ -134,11 +134,13 @@ def container(name, reason=None, restarts=0, waiting=None, code=1, ready=False):
     )
 
 
-def pod(uid, *containers, revision="new", deleted=None, met_conditions=()):
+def pod(uid, *containers, revision="new", deleted=None, met_conditions=(), phase="Running"):
     """`met_conditions`: the types of the pod's conditions that are true."""
     metadata = Object(uid=uid, labels={"controller-revision-hash": revision}, deletion_timestamp=deleted)
-    conditions = [Object(type=type_, status=str(type_ in met_conditions)) for type_ in ("Ready", "ContainersReady")]
-    return Object(metadata=metadata, status=Object(container_statuses=list(containers) or None, conditions=conditions))
+    types = ("PodScheduled", "Ready", "ContainersReady")
+    conditions = [Object(type=type_, status=str(type_ in met_conditions)) for type_ in types]
+    status = Object(container_statuses=list(containers) or None, conditions=conditions, phase=phase)
+    return Object(metadata=metadata, status=status)
 
 
 def test_pods_and_claims_are_found_by_name(api, server):
@@ -223,6 +225,15 @@ def test_rollout_shows_outdated_and_lost_pods(api, server):
     assert api.observe(3).rollout == expected
     server.objects["etcd"] = stateful_set(generation=2)
     assert api.observe(3).rollout == replace(expected, outdated=frozenset())
+
+
+def test_pending_pod_with_a_node_is_starting(api, server):
+    server.objects |= {
+        "etcd-0": pod("a", met_conditions=("PodScheduled",)),
+        "etcd-1": pod("b", met_conditions=("PodScheduled",), phase="Pending"),
+        "etcd-2": pod("c", phase="Pending"),
+    }
+    assert api.observe(3).rollout.starting == {1}
 
 
 def test_deleted_stateful_set_wants_no_pods(api, server):

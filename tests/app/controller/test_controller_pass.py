@@ -25,6 +25,7 @@ class FakeCluster:
     """Kubernetes and etcd's members, for a controller. `calls` has what the controller did, in this order."""
 
     has_tls = False
+    namespace = "shop"
 
     def __init__(self):
         self.record, self.version, self.calls = Record(), 1, []
@@ -88,6 +89,14 @@ def test_record_is_written_before_acting_even_if_unchanged(cluster):
     calls = [call if isinstance(call, str) else type(call).__name__ for call in cluster.calls]
     assert calls == ["read", "write", "Remove"]
     assert cluster.record == before
+
+
+def test_advice_names_the_namespace(cluster):
+    cluster.cluster_ids, cluster.quorum = {}, None
+    reports = [replace(WITHOUT_DATA, member=member, pod=uid) for member, uid in UIDS.items()]
+    controller, _ = make(cluster, *reports, backup=BackupFacts(is_empty=False))
+    controller.reconcile_once()
+    assert controller.status["says"].endswith("`ha-counter restore --empty --count continue --namespace shop`")
 
 
 def test_nothing_happens_if_record_changed_meanwhile(cluster):

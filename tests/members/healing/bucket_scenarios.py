@@ -14,8 +14,8 @@ from etcd.operations import delete
 from local.garage import BUCKET, running_garage
 from service.web import call
 from tests.members.cluster import TIMEOUT, wait_until
-from tests.members.healing.deployment import BACKUP_METRICS_URL, BACKUP_URL, unpack_format
-from tests.members.healing.second_deployment import SHARED_HOST, count_elsewhere, make_link
+from tests.members.healing.deployment import BACKUP_METRICS_URL, BACKUP_URL, NAMESPACE, unpack_format
+from tests.members.healing.second_deployment import SHARED_HOST, count_elsewhere, make_link, second_deployment
 from tests.members.healing.steps import (
     ENDPOINTS,
     count,
@@ -29,6 +29,8 @@ from tests.members.healing.steps import (
 )
 from tests.members.load import increment, running_replicas, total_of
 from tests.monitoring.promtool import alert_errors
+
+_MERGE_ADVICE = f"run `ha-counter restore latest --namespace {NAMESPACE}`"
 
 
 @contextmanager
@@ -67,10 +69,10 @@ def _wait_for_advice(deployment):
     """Wait until the backup of a running deployment has found another history."""
     wait_until(lambda: deployment.bucket().get("problem"), "backup reports a problem", timeout=2 * TIMEOUT)
     assert "another deployment is counting" in deployment.bucket()["problem"]
-    assert "run `ha-counter restore latest`" in deployment.bucket()["problem"]
+    assert _MERGE_ADVICE in deployment.bucket()["problem"]
 
 
-def _assert_members_wait(deployment, advice="run `ha-counter restore latest`"):
+def _assert_members_wait(deployment, advice=_MERGE_ADVICE):
     """Check that the controller has refused to start all members, and names the remedy."""
     for member in range(3):
         log = deployment.folder / f"etcd-{member}.log"

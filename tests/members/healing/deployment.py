@@ -35,6 +35,7 @@ from controller.waiting_members import WaitingMembers
 from service.web import WebError, call
 
 MAX_MEMBERS = 5
+NAMESPACE = "shop"
 
 _BRIDGE = "br0"
 _HOST = "10.99.0.1"
@@ -112,6 +113,8 @@ class FakeKubernetes:
     `volume_size`: the bytes of each new volume, or 0 for no limit. `extra_environment`: additional variables for all
     members' containers, from their next start on.
     """
+
+    namespace = NAMESPACE
 
     def __init__(self, folder, size):
         self.replicas = self.members_wanted = size
@@ -308,6 +311,7 @@ class Deployment:
             **self.backup_variables,
             "ETCD_ENDPOINTS": ",".join(f"http://etcd{member}:2379" for member in range(3)),
             "MY_POD_NAME": "backup",
+            "MY_POD_NAMESPACE": NAMESPACE,
             "MY_POD_IP": _HOST,
             "SNAPSHOTS_DIR": str(self.folder / "snapshots"),
             "SCRATCH_DIR": str(self.folder / "scratch"),

@@ -46,7 +46,7 @@ def test_status_has_replicas_members_controller_and_backup(replica, store, reade
         "epoch": 1,
         "troubles": [
             "This replica gets no answer from etcd's members, so it can't tell how many of them vote.",
-            repair_hint("sold"),
+            repair_hint("sold").replace(" -- ", f" --namespace {SETTINGS.namespace} -- "),
             "The room for keys and counters is 90 % full, and at 100 % new ones get 429.",
             "docs/alerts.md#roomfillsup says how to find the client, and how to get room back.",
             "The copy in the bucket is 9 s old: it is full.",
