@@ -1,4 +1,4 @@
-"""The history of this deployment's count: the clusters of etcd that it has had, one for each epoch.
+"""The history of this deployment's count: the etcd clusters that it has had, one for each epoch.
 
 The bucket's newest data are another history's if a second deployment has continued from the bucket, or if this one
 began without it, for example because of a mistyped prefix.
@@ -6,8 +6,10 @@ began without it, for example because of a mistyped prefix.
 
 from typing import NamedTuple
 
+from backup.count_at_revision import CountAtRevision
 from backup.offsite.bucket import StoredObject
 from backup.snapshots import Snapshots
+from service.epochs import first_epoch_of_data
 
 
 class _Report(NamedTuple):
@@ -24,6 +26,7 @@ class History:
         self._snapshots = snapshots
         self._present: tuple[int, int] | None = None  # cluster and epoch
         self._seen: dict[int, int] = {}  # the epochs of the clusters that were present since backup started
+        self._running: CountAtRevision | None = None  # when etcd last answered
         self._report: _Report | None = None
         self._has_record = False
 
@@ -40,6 +43,9 @@ class History:
                 return False
             if stored.version.epoch >= epoch:
                 return True
+        if self._has_begun_empty_since(stored):
+            # The object's count is missing from the present data. It was dropped on purpose only if the volume had it.
+            return self._snapshots.epochs().get(stored.cluster) != stored.version.epoch
         # A new volume does not know the earlier clusters, so data from before its first epoch count as ours.
         epochs = self._epochs()
         is_ours = epochs.get(stored.cluster) == stored.version.epoch
@@ -57,10 +63,11 @@ class History:
         if newest and self.is_other(newest) and not (self._report and self._report.stored.cluster == newest.cluster):
             self._report = _Report(newest, max(newest.version.epoch, *self._epochs().values()))
 
-    def note_running(self, cluster: int, epoch: int) -> None:
+    def note_running(self, current: CountAtRevision) -> None:
         """Note the cluster that answers. Raises OSError."""
-        self._note_present(cluster, epoch)
-        if self._report and epoch > self._report.last_epoch:
+        self._running = current
+        self._note_present(current.cluster, current.epoch)
+        if self._report and current.epoch > self._report.last_epoch:
             self.adopt(self._report.stored)
             self._report = None
 
@@ -69,11 +76,15 @@ class History:
         self._snapshots.set_epoch(stored.cluster, stored.version.epoch)
 
     def branch_off(self, stored: StoredObject) -> None:
-        """Note that a rehearsal begins with the data of a cluster that goes on counting. Raises OSError.
+        """Note that this is a rehearsal, and that the object's cluster goes on counting. Raises OSError.
 
         No data have epoch 0, so all in the bucket remains another history's, even if the rehearsal may write later.
         """
         self._snapshots.set_epoch(stored.cluster, 0)
+
+    def _has_begun_empty_since(self, stored: StoredObject) -> bool:
+        data = self._running or self._snapshots.newest()
+        return data is not None and stored.version.epoch < first_epoch_of_data(data.epoch, data.revision)
 
     def _note_present(self, cluster: int, epoch: int) -> None:
         self._present, self._seen = (cluster, epoch), {**self._seen, cluster: epoch}

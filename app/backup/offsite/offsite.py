@@ -83,7 +83,8 @@ class Offsite:
 
     def note_record(self, cluster: int, epoch: int) -> None:
         """Note the cluster in the record of a controller that is about to get the status. Epoch 0 stands for none."""
-        self._history.note_record(cluster, epoch, self._newest_object)
+        # The controller of a rehearsal hears of no other history, so its next epoch is not a merge.
+        self._history.note_record(cluster, epoch, None if self._is_read_only else self._newest_object)
 
     @property
     def is_filling_volume(self) -> bool:
@@ -155,7 +156,7 @@ class Offsite:
         except EtcdError:
             return self._fill_volume()
         self._may_have_count, self._may_have_newer_data = True, False
-        self._history.note_running(current.cluster, current.epoch)
+        self._history.note_running(current)
         is_new_writer = not self._is_read_only and current.cluster != self._allowed_cluster
         if is_new_writer or time.monotonic() >= self._next_check:
             self._check_bucket()
@@ -187,9 +188,7 @@ class Offsite:
 
     def _download(self, newest: StoredObject) -> None:
         try:
-            if self._is_read_only:
-                self._history.branch_off(newest)
-            else:
+            if not self._is_read_only:
                 self._history.adopt(newest)
             self._downloader.fill_volume(self._bucket.snapshots(since=BEGINNING))
         except FAILURES:
@@ -197,7 +196,7 @@ class Offsite:
             raise
 
     def _check_bucket(self) -> None:
-        """Note the bucket's newest data. Raises OffsiteError, also if these are not this deployment's."""
+        """Note the bucket's newest data. Raises OSError and OffsiteError, also if they are another history's."""
         try:
             # People or a rule may have deleted the snapshot that was the newest.
             stored_snapshots = self._newest and self._bucket.snapshots(since=self._newest.version)
@@ -207,6 +206,8 @@ class Offsite:
         except OffsiteError:
             self._is_readable = False
             raise
+        if self._is_read_only and self._newest_object:
+            self._history.branch_off(self._newest_object)
         self._is_readable = True
         if other := self._other_history():
             self._allowed_cluster = 0

@@ -23,6 +23,7 @@ from tests.members.healing.steps import (
     epoch_of,
     is_running,
     lose_all_data,
+    lose_volumes,
     make_manual_request,
     wait_until_healthy,
     wait_until_uploaded,
@@ -254,6 +255,43 @@ def rehearsal(deployment, rng):
         assert deployment.bucket()["problem"] is None
 
 
+def promoted_rehearsal(deployment, rng):
+    """A rehearsal is left running while production counts on. Production is lost, and the rehearsal takes over."""
+    make_link()
+    with running_garage(deployment.folder / "garage", SHARED_HOST) as garage:
+        lose_all_data(deployment)
+        with second_deployment(garage.backup_variables()) as count_in_production:
+            count_in_production(orders=10)
+            variables = {"OFFSITE_OWNER": "ha-counter/rehearsal", "OFFSITE_READ_ONLY": "true"}
+            _deploy_again(deployment, **garage.backup_variables() | variables)
+            rehearsed = count_each(orders=1, invoices=5)
+            assert rehearsed[0]["orders"] == 11
+            production = count_in_production(orders=290)
+        deployment.restart_backup(OFFSITE_READ_ONLY="false", OFFSITE_FORMER_OWNER="ha-counter/dev")
+        _wait_for_advice(deployment)
+        _restore(deployment)
+        _assert_continues_from(deployment, rehearsed, production)
+
+
+def empty_without_bucket(deployment, rng):
+    """All volumes are lost while the bucket is unreachable, but the record stays. The operator goes on without data."""
+    with _with_bucket(deployment) as garage:
+        real = _count_and_upload(deployment, orders=300)
+        garage.stop()
+        deployment.stop_controller()
+        deployment.stop_backup()
+        shutil.rmtree(deployment.folder / "snapshots")
+        lose_volumes(deployment, *range(3))
+        _deploy_again(deployment)
+        wait_until(lambda: "restore --empty --count continue" in deployment.controller_message(), "the advice")
+        _restore(deployment, Wish.EMPTY, back=False)
+        meanwhile = count_each(orders=1, invoices=5)
+        garage.start()
+        wait_until(lambda: deployment.bucket().get("has_other_history"), "backup reports the bucket's history")
+        _restore(deployment)
+        _assert_continues_from(deployment, real, meanwhile)
+
+
 def stored_bucket(deployment, rng):
     """A bucket that release ba430230 wrote, which is format 4, continues all counters and knows all keys."""
     unpack_format("4", deployment.folder)
@@ -312,6 +350,8 @@ BUCKET_SCENARIOS = (
     mistyped_prefix,
     mistyped_prefix_and_restore,
     rehearsal,
+    promoted_rehearsal,
+    empty_without_bucket,
     stored_bucket,
     incomplete_bucket,
 )

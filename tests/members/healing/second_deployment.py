@@ -4,6 +4,7 @@ import json
 import subprocess
 import sys
 import tempfile
+from contextlib import contextmanager
 from pathlib import Path
 
 from tests.members.healing.deployment import PROGRAMS, Deployment, isolate
@@ -28,29 +29,45 @@ def make_link():
         subprocess.run(["ip", *command.split()], check=True)
 
 
-def count_elsewhere(backup_variables, **increments):
-    """Deploy with these variables, increment each counter so many times, and destroy the deployment again.
+@contextmanager
+def second_deployment(backup_variables):
+    """Run a deployment with these variables during the block. This works once.
 
-    Returns the last value of each counter, and the count epoch. This works once.
+    Yields a function that increments each counter as often as its arguments say, and waits for the upload. It returns
+    the last value of each counter, and the count epoch.
     """
     isolated = ["nsenter", f"--net=/run/netns/{_NETWORK}", "unshare", "--mount", "--pid", "--fork", "--kill-child"]
-    command = [*isolated, "--mount-proc", sys.executable, "-m", __name__, json.dumps([backup_variables, increments])]
-    return json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
+    command = [*isolated, "--mount-proc", sys.executable, "-m", __name__, json.dumps(backup_variables)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+
+        def count_and_upload(**increments):
+            print(json.dumps(increments), file=process.stdin, flush=True)
+            return json.loads(process.stdout.readline())
+
+        yield count_and_upload
+    assert process.returncode == 0
+
+
+def count_elsewhere(backup_variables, **increments):
+    """Count once in a `second_deployment`, and destroy it again."""
+    with second_deployment(backup_variables) as count_and_upload:
+        return count_and_upload(**increments)
 
 
 def main():
-    backup_variables, increments = json.loads(sys.argv[1])
+    backup_variables = json.loads(sys.argv[1])
     folder = Path(tempfile.mkdtemp(prefix="second-"))
     isolate(PROGRAMS, folder)
     deployment = Deployment(folder, **backup_variables)
-    values, count_epoch = count_each(**increments)
-    if "OFFSITE_READ_ONLY" in backup_variables:
-        deployment.take_snapshot()  # a backup that writes has begun to upload by then, as it has had several passes
-        assert (deployment.bucket()["read_only"], deployment.bucket()["problem"]) == (True, None)
-    else:
-        wait_until_uploaded(deployment)
+    for line in sys.stdin:
+        result = count_each(**json.loads(line))
+        if "OFFSITE_READ_ONLY" in backup_variables:
+            deployment.take_snapshot()  # a backup that writes has had several passes by then, and has begun to upload
+            assert (deployment.bucket()["read_only"], deployment.bucket()["problem"]) == (True, None)
+        else:
+            wait_until_uploaded(deployment)
+        print(json.dumps(result), flush=True)
     deployment.stop_controller()
-    print(json.dumps([values, count_epoch]))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,208 @@
+"""Deployments that share a bucket. Backup's `Offsite`, `History` and volume are real, and so are the controller's
+decisions. The bucket and etcd are simulated, and their data are sets of increments.
+"""
+
+import itertools
+import tempfile
+import threading
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import patch
+
+from backup.count_at_revision import CountAtRevision
+from backup.offsite import offsite
+from backup.offsite.bucket import OffsiteError, Reason, StoredSnapshot
+from backup.snapshots import Snapshots
+from controller.decide import decide
+from controller.facts import BackupFacts, BucketFacts, Claim, Facts, KubernetesFacts, MemberFacts
+from controller.record import ManualRequest, Record, RequestProgress
+from etcd.errors import EtcdError
+from member.messages import ASIDE_DATA, DataVersion
+
+OWNER = "numbers/prod"
+
+_UNIQUE_NUMBERS = itertools.count(1)
+
+
+@dataclass(frozen=True)
+class Data:
+    cluster: int
+    version: DataVersion
+    increments: frozenset[int]
+
+
+class InMemoryBucket:
+    """Has the methods of `Bucket` that snapshots need. `data` has the content of each snapshot."""
+
+    url = "s3://numbers"
+
+    def __init__(self):
+        self.is_reachable = True
+        self.data = {}
+
+    @property
+    def newest(self):
+        """The data with which a new deployment would continue, or None."""
+        return self.data[self.newest_first()[0]] if self.data else None
+
+    def snapshots(self, since):
+        if not self.is_reachable:
+            raise OffsiteError(Reason.NO_ANSWER, self.url)
+        return [stored for stored in self.newest_first() if stored.version >= since]
+
+    def newest_object(self, newest_snapshot):
+        return newest_snapshot
+
+    def add(self, data, owner):
+        stored = StoredSnapshot(str(next(_UNIQUE_NUMBERS)), data.version, data.cluster, datetime.now(UTC), owner)
+        self.data[stored] = data
+        return stored
+
+    def newest_first(self):
+        return sorted(self.data, key=lambda stored: stored.version)[::-1]
+
+
+class Deployment:
+    """A deployment with one member. Nothing happens unless a method is called.
+
+    Attributes:
+        data: The member's data, or None.
+        first_known_epoch: The epoch of the first snapshot on the present volume, or None.
+        continued_clusters: The clusters whose data it has downloaded, other than for a rehearsal.
+        overwritten: The bucket's data that an upload has hidden although it lacked some of their increments.
+    """
+
+    def __init__(self, folder, bucket, *, is_rehearsal=False):
+        self.data, self.is_running, self.is_rehearsal = None, False, is_rehearsal
+        self.continued_clusters, self.overwritten = set(), []
+        self._folder, self._bucket = folder, bucket
+        self._owner = f"numbers/rehearsal-{next(_UNIQUE_NUMBERS)}" if is_rehearsal else OWNER
+        self._record = Record()
+        self.replace_volume()
+
+    @property
+    def status(self):
+        return self._offsite.status()
+
+    def replace_volume(self):
+        self._volume, self._contents = Path(tempfile.mkdtemp(dir=self._folder)), {}
+        self.first_known_epoch = None
+        self.restart_backup()
+
+    def restart_backup(self):
+        self._snapshots = Snapshots(self._volume)
+        self._snapshots.reload()
+        newest = next(iter(self._bucket.newest_first()), None)
+        settings = SimpleNamespace(
+            offsite_owner=self._owner,
+            offsite_former_owner=newest.owner if newest else "",
+            offsite_read_only=self.is_rehearsal,
+            namespace="",
+        )
+        with patch.multiple(offsite, Bucket=lambda _: self._bucket, Downloader=lambda *_: self):
+            self._offsite = offsite.Offsite(
+                settings,
+                self._snapshots,
+                threading.Lock(),
+                recent_snapshot=None,
+                follower=self,
+                backlog=None,
+                problems=SimpleNamespace(of=lambda _: None),
+            )
+        self._offsite._upload_snapshot_if_due = self._upload
+
+    def promote(self):
+        """Remove `offsiteReadOnly`, and set `offsiteFormerOwner`."""
+        self.is_rehearsal = False
+        self.restart_backup()
+
+    def count(self):
+        if self.is_running:
+            version = DataVersion(self.data.version.epoch, self.data.version.revision + 1)
+            self.data = Data(self.data.cluster, version, self.data.increments | {next(_UNIQUE_NUMBERS)})
+
+    def run_backup(self):
+        """Have backup do its work on the bucket once, and take a snapshot."""
+        self._offsite._next_check = 0
+        try:
+            self._offsite._exchange_snapshots()
+        except OffsiteError as error:
+            assert not str(error).startswith(Reason.LOCAL)  # noqa: PT017 - no error is required
+        if self.is_running:
+            self._save(self.data)
+
+    def count_and_upload(self):
+        self.count()
+        self.run_backup()
+
+    def begin_epoch(self, wish=None, *, is_interrupted=False):
+        """Lose the quorum, and begin the next epoch if the controller allows it. `wish` makes a manual request.
+
+        An interrupted epoch is in the record, but the member keeps its previous data.
+        """
+        self.is_running = False
+        for _ in range(2):  # an empty volume is filled only after the controller's first request
+            self.run_backup()
+            self._offsite.note_record(self._record.cluster_id, self._record.epoch)
+        record = replace(self._record, request=wish and ManualRequest("id", wish), progress=RequestProgress())
+        decision = decide(record, self._facts(), str(next(_UNIQUE_NUMBERS)))
+        if order := decision.orders.get(0):
+            self._record = decision.record
+            if is_interrupted:
+                return
+            source = self.data if order.source == ASIDE_DATA else self._contents.get(order.source)
+            increments = source.increments if source else frozenset()
+            if order.merge:
+                increments |= self._bucket.newest.increments
+            version = DataVersion(order.epoch, (source.version.revision if source else 1) + order.bump)
+            self.data, self.is_running = Data(self._record.cluster_id, version, increments), True
+
+    def interrupt_epoch(self):
+        self.begin_epoch(is_interrupted=True)
+
+    def lose_member(self):
+        self.data, self.is_running = None, False
+
+    # In place of `Follower` and `Downloader`
+
+    def read_count(self):
+        if not self.is_running:
+            raise EtcdError("no quorum")
+        return _describe(self.data)
+
+    def fill_volume(self, stored_snapshots):
+        self._save(self._bucket.data[stored_snapshots[0]])
+        if not self.is_rehearsal:
+            self.continued_clusters.add(stored_snapshots[0].cluster)
+
+    def _save(self, data):
+        self._contents[self._snapshots.add(Path("/dev/null"), "schedule", _describe(data)).name] = data
+        if self.first_known_epoch is None:
+            self.first_known_epoch = data.version.epoch
+
+    def _upload(self, _cluster):
+        previous = self._bucket.newest
+        self._offsite._newest = self._offsite._newest_object = self._bucket.add(self.data, self._owner)
+        if previous and self._bucket.newest is self.data and not previous.increments <= self.data.increments:
+            self.overwritten.append(previous)
+        return True
+
+    def _facts(self):
+        status, newest = self.status, self._snapshots.newest()
+        flags = {name: status[name] for name in ("may_have_count", "has_other_history", "is_readable")}
+        versions = {name: self._contents[name].version for name in self._snapshots.usable}
+        backup = BackupFacts(
+            versions,
+            newest.name if newest else "",
+            versions[newest.name] if newest else None,
+            not versions,
+            BucketFacts(status["last_epoch"], **flags),
+        )
+        member = MemberFacts(str(next(_UNIQUE_NUMBERS)), is_waiting=True, aside=self.data and self.data.version)
+        return Facts({0: member}, KubernetesFacts(1, 1, "", {0: member.pod_uid}, {0: Claim("claim")}), backup=backup)
+
+
+def _describe(data):
+    return CountAtRevision(data.version.epoch, data.cluster, data.version.revision, 0, datetime.now(UTC))

@@ -1,0 +1,153 @@
+"""Properties of `History`, in random sequences of events. A failed test prints its sequence."""
+
+import random
+
+import pytest
+
+from controller.record import Wish
+from tests.app.backup.simulated_deployments import Deployment, InMemoryBucket
+
+SEEDS = range(300)
+EVENTS_PER_SEED = 40
+
+# The events that need no operator, each with its weight.
+EVENTS = {
+    "count": 1,
+    "count_and_upload": 5,
+    "restart_backup": 1,
+    "begin_epoch": 2,
+    "interrupt_epoch": 0.5,
+    "replace_volume": 1,
+    "lose_member": 0.5,
+}
+
+
+@pytest.fixture(autouse=True)
+def fast_volumes(monkeypatch):
+    monkeypatch.setattr("os.fsync", lambda _: None)
+
+
+def deploy(folder, bucket, **options):
+    deployment = Deployment(folder, bucket, **options)
+    deployment.begin_epoch()
+    deployment.count_and_upload()
+    return deployment
+
+
+def choose(rng, weights):
+    return rng.choices([*weights], weights.values())[0]
+
+
+def test_single_deployment_never_reports_another_history(tmp_path):
+    for seed in SEEDS:
+        rng, bucket, events = random.Random(seed), InMemoryBucket(), []
+        deployment = deploy(tmp_path, bucket)
+        for _ in range(EVENTS_PER_SEED):
+            events.append(event := choose(rng, EVENTS | {"toggle_bucket": 1, "rehearse": 1}))
+            if event == "toggle_bucket":
+                bucket.is_reachable = not bucket.is_reachable
+            elif event == "rehearse":
+                deploy(tmp_path, bucket, is_rehearsal=True)
+            else:
+                getattr(deployment, event)()
+
+            assert not deployment.status["has_other_history"], f"seed {seed}: {events}"
+
+
+def test_later_data_are_never_adopted_without_merge(tmp_path):
+    operations = {"toggle_bucket": 1, "deploy": 0.5, "rehearse": 1, "promote": 2, "merge": 2}
+    merges = 0
+    for seed in SEEDS:
+        rng, bucket, events = random.Random(seed), InMemoryBucket(), []
+        deployments = [deploy(tmp_path, bucket)]
+        for _ in range(EVENTS_PER_SEED):
+            event, deployment = choose(rng, EVENTS | operations), rng.choice(deployments)
+            events.append((deployments.index(deployment), event))
+            if event == "toggle_bucket":
+                bucket.is_reachable = not bucket.is_reachable
+            elif event in ("deploy", "rehearse"):
+                deployments = [deployment, deploy(tmp_path, bucket, is_rehearsal=event == "rehearse")]
+            elif event != "merge":
+                getattr(deployment, event)()
+            elif bucket.is_reachable and deployment.status["has_other_history"]:
+                deployments, merges = [deployment], merges + 1  # the others have to stop first
+                assert_merge_keeps_both_histories(deployment, bucket, interruptions=rng.randrange(2))
+
+            assert not unexpected_losses(deployment), f"seed {seed}: {events}"
+    assert merges > len(SEEDS) / 10
+
+
+def assert_merge_keeps_both_histories(deployment, bucket, interruptions=0):
+    both = bucket.newest.increments | (deployment.data.increments if deployment.data else set())
+    deployment.restart_backup()  # with `offsiteFormerOwner`
+    for _ in range(interruptions):
+        deployment.begin_epoch(Wish.CONTINUE, is_interrupted=True)
+    deployment.begin_epoch(Wish.CONTINUE)
+    deployment.run_backup()
+    assert not deployment.status["has_other_history"]
+    assert bucket.newest.increments >= both
+
+
+def unexpected_losses(deployment):
+    """Return the overwritten data, except in two documented cases.
+
+    A new volume can't judge earlier epochs. And if a cluster keeps counting after a failover, only its own deployment
+    reports that.
+    """
+    overwritten, deployment.overwritten = deployment.overwritten, []
+    return [
+        data
+        for data in overwritten
+        if data.version.epoch >= deployment.first_known_epoch and data.cluster not in deployment.continued_clusters
+    ]
+
+
+@pytest.mark.parametrize("event", ["count", "restart_backup", "begin_epoch", "replace_volume"])
+def test_promoted_rehearsal_reports_production(tmp_path, event):
+    bucket = InMemoryBucket()
+    production = deploy(tmp_path, bucket)
+    rehearsal = deploy(tmp_path, bucket, is_rehearsal=True)
+    getattr(rehearsal, event)()
+    rehearsal.run_backup()
+    production.count_and_upload()
+
+    rehearsal.promote()
+    rehearsal.run_backup()
+
+    assert rehearsal.status["has_other_history"]
+    assert_merge_keeps_both_histories(rehearsal, bucket)
+
+
+@pytest.mark.parametrize(
+    ("meanwhile", "afterwards"),
+    [
+        ([], "run_backup"),
+        (["run_backup", "restart_backup"], "begin_epoch"),
+        (["run_backup", "begin_epoch", "count", "begin_epoch", "replace_volume"], "run_backup"),
+    ],
+)
+def test_empty_epoch_without_bucket_is_reported(tmp_path, meanwhile, afterwards):
+    bucket = InMemoryBucket()
+    deployment = deploy(tmp_path, bucket)
+    bucket.is_reachable = False
+    deployment.lose_member()
+    deployment.replace_volume()
+    deployment.begin_epoch(Wish.EMPTY)
+    for event in meanwhile:
+        getattr(deployment, event)()
+
+    bucket.is_reachable = True
+    getattr(deployment, afterwards)()
+
+    assert deployment.status["has_other_history"]
+    assert_merge_keeps_both_histories(deployment, bucket)
+
+
+def test_empty_epoch_with_snapshots_is_not_reported(tmp_path):
+    bucket = InMemoryBucket()
+    deployment = deploy(tmp_path, bucket)
+
+    deployment.begin_epoch(Wish.EMPTY)
+    deployment.run_backup()
+
+    assert bucket.newest.increments == set()
