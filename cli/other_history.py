@@ -1,13 +1,16 @@
-"""The question before a restore that merges the deployment's count with another history in its bucket."""
+"""The part of a restore's confirmation prompt that concerns the bucket, which may have another history of the count."""
 
 import sys
+from collections.abc import Mapping
 from contextlib import suppress
+from typing import Any
 
 from backup import commands
 from cli.deployed import losses, totals
 from cli.deployed.backup import backup_client
 from cli.deployed.totals import Totals
 from cli.deployment import Deployment
+from ha_counter.objects import named
 from tools.confirmation import prompt
 from tools.errors import CommandError
 from tools.steps import Steps
@@ -24,11 +27,37 @@ _EFFECT = (
 
 def exists(deployment: Deployment) -> bool:
     """Return whether backup answers, and has found another history in its bucket."""
+    with suppress(CommandError):
+        return bool(_bucket_status(deployment).get("has_other_history"))
+    return False
+
+
+def describe_risk(deployment: Deployment) -> str:
+    """Return a warning if the totals of backup or its bucket are unknown, or else ""."""
     try:
-        overview = commands.overview(backup_client(deployment.kube, deployment.namespace, _OVERVIEW_TIMEOUT))
-    except CommandError:
-        return False
-    return bool((overview.get("offsite") or {}).get("has_other_history"))
+        bucket = _bucket_status(deployment)
+    except CommandError as error:
+        if deployment.kube.get(named("Deployment", deployment.namespace, "etcd-backup")) is None:
+            return ""
+        return f"Warning: backup or its bucket may have higher totals, and this restore may give them up ({error})."
+    # Release 1.1.0 lacks `is_readable`. A rehearsal leaves the bucket as it is.
+    if bucket.get("is_readable", True) or bucket["read_only"] or bucket["has_other_history"]:
+        return ""
+    problem = bucket["problem"] or "backup has not read it yet"
+    return f"Warning: the bucket may have higher totals, and this restore may give them up ({problem})."
+
+
+def describe_dropped_totals(deployment: Deployment, restored: Totals, source: str) -> str:
+    """Return lines with the totals of another history that `--count back` drops, or "" if there is no other history."""
+    if not exists(deployment):
+        return ""
+    title = "totals in the bucket read"
+    try:
+        with Steps([title]).shown() as steps, steps.step(title):
+            other = Totals(commands.totals_in_bucket(backup_client(deployment.kube, deployment.namespace)))
+    except CommandError as error:
+        return f"The bucket has another history. Going back drops its totals, which can't be read: {error}."
+    return losses.describe_dropped(other, restored, source)
 
 
 def confirm_merge(deployment: Deployment, yes: bool) -> None:
@@ -46,3 +75,9 @@ def confirm_merge(deployment: Deployment, yes: bool) -> None:
     else:
         hint = "If the other deployment has stopped, say yes without being asked: --yes"
         prompt(text, "Has the other deployment stopped? [y/N]", ("y", "yes"), hint)
+
+
+def _bucket_status(deployment: Deployment) -> Mapping[str, Any]:
+    """Return what backup reports about its bucket, or {} if it has none. Raises CommandError."""
+    overview = commands.overview(backup_client(deployment.kube, deployment.namespace, _OVERVIEW_TIMEOUT))
+    return overview.get("offsite") or {}

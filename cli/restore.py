@@ -88,7 +88,9 @@ def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> Man
         # This must work while backup is down, because a member may have the newest data.
         _confirm_latest(deployment, choice, yes)
         return ManualRequest("", Wish.CONTINUE)
-    snapshot = None if choice.empty else _chosen_snapshot(choice, backup_client(deployment.kube, deployment.namespace))
+    snapshot = None if choice.empty else _chosen_snapshot(deployment, choice)
+    if warning := other_history.describe_risk(deployment):
+        print(warning, file=sys.stderr)
     is_back = _confirmed_answer(deployment, snapshot, choice, yes) == BACK
     if not is_back and other_history.exists(deployment):
         other_history.confirm_merge(deployment, yes)
@@ -138,6 +140,8 @@ def _confirmed_answer(deployment: Deployment, snapshot: Snapshot | None, choice:
     source = "the file" if choice.file else "empty data" if choice.empty else "the snapshot"
     current = totals.read(deployment.kube, deployment.namespace)
     difference = losses.describe_difference(current, restored, deployment.location, source)
+    if answer != CONTINUE and (dropped := other_history.describe_dropped_totals(deployment, restored, source)):
+        difference += f"\n{dropped}"
     if not answer:
         return confirmation.prompt(
             "\n".join([difference, *(f"{name}: {effect}" for name, effect in _EFFECTS.items())]),

@@ -26,10 +26,10 @@ def describe_difference(current: Totals, restored: Totals, location: str, source
     rows, behind = [], 0
     for name in sorted({*current.by_name, *restored.by_name}):
         now, there = current.of(name), restored.of(name)
-        if isinstance(now, int) and isinstance(there, int) and now <= there:
-            behind += now < there
-        else:
+        if _may_be_ahead(now, there):
             rows.append((name, f"{format_total(now)} now,", f"{format_total(there)} there"))
+        else:
+            behind += now != there
     problems = [each.problem for each in (current, restored) if each.problem]
     if rows:
         lines = [f"These counters in {location} {'may be' if problems else 'are'} ahead of {source}:", *_table(rows)]
@@ -51,6 +51,22 @@ def describe_histories(own: Totals, other: Totals, location: str) -> str:
     ]
     lines = ["These totals differ:", *_table(rows)] if rows else ["No total differs."]
     return "\n".join(filter(None, [f"The bucket has another history of the count in {location}.", *lines, own.problem]))
+
+
+def describe_dropped(other: Totals, restored: Totals, source: str) -> str:
+    """Return lines with the totals of another history in the bucket that are ahead of the restored data, or may be."""
+    rows = [
+        (name, f"{format_total(other.of(name))} in the bucket,", f"{format_total(restored.of(name))} in {source}")
+        for name in sorted(other.by_name)
+        if _may_be_ahead(other.of(name), restored.of(name))
+    ]
+    if not rows:
+        return f"The bucket has another history, but none of its counters is ahead of {source}."
+    return "\n".join(["The bucket has another history. Going back drops these totals:", *_table(rows)])
+
+
+def _may_be_ahead(total: Total, restored: Total) -> bool:
+    return not (isinstance(total, int) and isinstance(restored, int) and total <= restored)
 
 
 def format_name(name: str) -> str:

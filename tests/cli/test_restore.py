@@ -10,7 +10,7 @@ import pytest
 
 from backup.problems import SnapshotError
 from controller.record import ManualRequest, Record, Wish
-from ha_counter.objects import selector_of
+from ha_counter.objects import named, selector_of
 from tests.cli.deployed import fake_backup
 from tests.cli.deployed.fake_backup import CONTENT, NAMED
 from tests.cli.deployed.fake_deployment import NAMESPACE, RECORD, FakeDeployment
@@ -93,7 +93,41 @@ def test_merge_names_totals_that_differ(run, kube, capsys, monkeypatch, members_
 def test_only_a_merge_needs_the_bucket(run, kube, backup, capsys, words, is_refused):
     backup.totals_in_bucket = Mock(side_effect=SnapshotError("another stack owns the bucket"))
     assert run("restore", *words, "--yes") == int(is_refused)
-    assert ("another stack owns" in capsys.readouterr().err) == (kube.manual_requests == []) == is_refused
+    assert (kube.manual_requests == []) == is_refused
+    assert "another stack owns" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("words", [["--count=back"], ["--yes"], []], ids=["asked", "not asked", "asked which"])
+@pytest.mark.usefixtures("other_history")
+def test_going_back_lists_dropped_totals_of_bucket(run, kube, capsys, monkeypatch, words):
+    monkeypatch.setattr(sys, "stdin", io.StringIO())
+    kube.totals = {"": 10, "invoices": 7}
+    run("restore", f"--file={__file__}", *words)
+    assert (
+        "The bucket has another history. Going back drops these totals:\n"
+        "  (no name)     12 in the bucket, 10 in the file\n"
+        "  invoices   1,000 in the bucket,  7 in the file\n"
+        "  refunds        2 in the bucket,  0 in the file\n"
+    ) in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("bucket", "warns"),
+    [({}, True), ({"is_readable": True}, False), ({"read_only": True}, False)],
+    ids=["unreachable", "readable", "rehearsal"],
+)
+def test_restore_warns_about_unreachable_bucket(run, backup, capsys, bucket, warns):
+    status = {"is_readable": False, "read_only": False, "has_other_history": False, "problem": "it is away", **bucket}
+    backup.overview = Mock(return_value=backup.overview("") | {"offsite": status})
+    assert run("restore", "--empty", "--count=continue", "--yes") == 0
+    assert ("this restore may give them up (it is away)" in capsys.readouterr().err) == warns
+
+
+def test_restore_warns_while_backup_loads_data(run, kube, backup, capsys):
+    kube.put(named("Deployment", NAMESPACE, "etcd-backup"))
+    backup.overview = Mock(side_effect=SnapshotError("backup is looking for newer data"))
+    assert run("restore", "--empty", "--count=continue", "--yes") == 0
+    assert "may give them up (etcd-backup: backup is looking for newer data)" in capsys.readouterr().err
 
 
 @pytest.mark.usefixtures("backup")
