@@ -13,6 +13,7 @@ import pulumi
 from ha_counter import rollouts
 from ha_counter.errors import CommandError
 from ha_counter.kube import Cluster, Object
+from ha_counter.kubeconfig import command_flags
 from ha_counter.objects import PART_OF_SELECTOR, named, selector_of
 from ha_counter.outputs import cluster_address
 from ha_counter.settings import Settings
@@ -22,8 +23,8 @@ from ha_counter.shared import PORTS, Workload
 INTERVAL = 5.0
 PATIENCE = 15.0
 
-# Seconds between two looks at replicas that stop, which takes them about ten.
-_STOP_INTERVAL = 0.5
+# Polling interval, in seconds, for the short waits at the end: for old replicas, and for the first upload.
+_QUICK_INTERVAL = 0.5
 
 # Pods fail their probes while they start, and while they wait for others.
 _FAILED_PROBE = re.compile(r"\S+: (Readiness|Startup) probe ")
@@ -36,7 +37,8 @@ async def watch(
     members: pulumi.Resource,
     replicas: pulumi.Resource,
 ) -> None:
-    """Warn about lasting problems until Pulumi is done with the replicas, and then wait for old ones to end.
+    """Warn about lasting problems until Pulumi is done with the replicas. Then wait for old ones to end, and warn if
+    backup can't use its bucket.
 
     Raises pulumi.RunError if the replicas exist only in the stack's state.
     """
@@ -56,6 +58,10 @@ async def watch(
         await asyncio.to_thread(watcher.require_replicas)
         for warning in await asyncio.to_thread(watcher.wait_for_old_replicas):
             pulumi.log.warn(warning)
+    if await pulumi.Output.from_input(settings["offsite_url"]).future():
+        with suppress(CommandError):  # the user may lack the permission `services/proxy`
+            if problem := await asyncio.to_thread(watcher.lasting_bucket_problem):
+                pulumi.log.warn(problem)
 
 
 class _Watcher:
@@ -96,12 +102,28 @@ class _Watcher:
         """
         deadline = time.monotonic() + max(map(_remaining_grace, self._stopping_replicas()), default=0)
         while (stopping := self._stopping_replicas()) and time.monotonic() < deadline:
-            time.sleep(_STOP_INTERVAL)
+            time.sleep(_QUICK_INTERVAL)
         return [
             f"The old replica {pod['metadata']['name']} has not ended, and may still admit the previous `clients`. If "
             f"its node {pod['spec'].get('nodeName')} is lost, shut that down, and delete it from the cluster"
             for pod in stopping
         ]
+
+    def lasting_bucket_problem(self) -> str:
+        """Return why backup can't use its bucket, or "" as soon as it can. Raises CommandError.
+
+        A backup pod that has just started needs some seconds to find out, and its first attempts may fail.
+        """
+        deadline = time.monotonic() + PATIENCE
+        while bucket := self._status_of(Workload.BACKUP).get("offsite"):
+            if not bucket["problem"] and (bucket["is_readable"] if bucket["read_only"] else bucket["age"] is not None):
+                break
+            if time.monotonic() >= deadline:
+                status_command = f"ha-counter status --namespace {self._namespace}"
+                problem = bucket["problem"] or f"backup is still waiting for it. Check again with `{status_command}`"
+                return self._add_context(f"The copy in the bucket is not being updated: {problem}")
+            time.sleep(_QUICK_INTERVAL)
+        return ""
 
     def _stopping_replicas(self) -> list[Object]:
         pods = self._cluster.list("v1", "Pod", self._namespace, selector_of(Workload.COUNTER))
@@ -118,13 +140,22 @@ class _Watcher:
 
     def _urgent_message(self) -> Iterator[tuple[str, str]]:
         """Yield the controller's message if it is urgent. It is its own subject."""
-        service = f"{Workload.CONTROLLER}:{PORTS[Workload.CONTROLLER]['metrics']}"
         with suppress(CommandError):
-            status = self._cluster.find(
-                f"/api/v1/namespaces/{self._namespace}/services/{service}/proxy/status", service
-            )
-            if status and status["urgent"]:
-                yield status["says"], f"The members are not ready yet. The controller says: {status['says']}"
+            status = self._status_of(Workload.CONTROLLER)
+            if status.get("urgent"):
+                message = self._add_context(status["says"])
+                yield message, f"The members are not ready yet. The controller says: {message}"
+
+    def _status_of(self, workload: Workload) -> Object:
+        """Return a workload's `/status`, or {} if it has no Service yet. Raises CommandError."""
+        service = f"{workload}:{PORTS[workload]['metrics']}"
+        path = f"/api/v1/namespaces/{self._namespace}/services/{service}/proxy/status"
+        return self._cluster.find(path, service) or {}
+
+    def _add_context(self, message: str) -> str:
+        """Add the context to the commands in a pod's message, which name only the namespace."""
+        flags = command_flags(self._cluster.context.name, self._namespace)
+        return message.replace(command_flags("", self._namespace), flags)
 
 
 def _remaining_grace(pod: Object) -> float:

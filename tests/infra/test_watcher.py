@@ -20,6 +20,7 @@ class StuckCluster(InMemoryKube):
     def __init__(self):
         super().__init__()
         self.looks = 0
+        self.buckets = []  # what backup reports, one after the other. The last one stays
         self.add("Deployment", "counter-deployment", spec={"replicas": 0})
         self.add("StatefulSet", "etcd", spec={"replicas": 2, "selector": {"matchLabels": PART_OF}})
         self.add("Pod", "etcd-0")
@@ -33,6 +34,9 @@ class StuckCluster(InMemoryKube):
         self.add("Event", reason, type="Warning", reason=reason, message=message, involvedObject={"uid": "etcd-0"})
 
     def find(self, path, subject):
+        if path == f"/api/v1/namespaces/{NAMESPACE}/services/etcd-backup:8082/proxy/status":
+            bucket = self.buckets.pop(0) if self.buckets[1:] else self.buckets[0]
+            return {"offsite": {"age": None, "problem": None, "read_only": False, "is_readable": True, **bucket}}
         assert path == f"/api/v1/namespaces/{NAMESPACE}/services/etcd-controller:8082/proxy/status"
         self.looks += 1
         return {"says": "the bucket may have a count", "urgent": True}
@@ -89,3 +93,40 @@ def test_brief_problem_is_no_warning(cluster, warnings_of_up, monkeypatch):
     cluster.add_event("FailedScheduling", "pod has unbound immediate PersistentVolumeClaims")
 
     assert warnings_of_up() == []
+
+
+@pytest.fixture
+def bucket_warnings(cluster, monkeypatch):
+    """Return a function that runs the program with a bucket, about which backup reports the arguments."""
+
+    def run(*reports):
+        cluster.buckets, warnings = [*reports], []
+        monkeypatch.setattr(pulumi.log, "warn", lambda text, *_: warnings.append(text))
+        keys = {"offsiteAccessKeyId": "me", "offsiteSecretAccessKey": "sesame"}
+        program_run.run_program(dev_config() | {"offsiteUrl": "s3://numbers", **keys})
+        return [warning for warning in warnings if warning.startswith("The copy in the bucket")]
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("problem", "ending"),
+    [
+        ("the keys are refused", "is not being updated: the keys are refused"),
+        ("run `ha-counter restore --namespace ha-counter`", "restore --context prod --namespace ha-counter`"),
+        (None, "Check again with `ha-counter status --context prod --namespace ha-counter`"),
+    ],
+)
+def test_up_ends_with_the_buckets_problem(bucket_warnings, problem, ending):
+    [warning] = bucket_warnings({"problem": problem})
+
+    assert warning.endswith(ending)
+
+
+@pytest.mark.parametrize("healthy", [{"age": 0.5}, {"read_only": True}], ids=["production", "rehearsal"])
+def test_failed_first_upload_is_no_warning(cluster, bucket_warnings, monkeypatch, healthy):
+    monkeypatch.setattr(watcher, "PATIENCE", 600)
+    monkeypatch.setattr(watcher, "_QUICK_INTERVAL", 0)
+
+    assert bucket_warnings({}, {"problem": "the bucket does not answer"}, healthy) == []
+    assert cluster.buckets == [healthy]
