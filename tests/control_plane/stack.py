@@ -1,5 +1,6 @@
 """The program's stack on the control plane, and what people do to it."""
 
+import subprocess
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -83,6 +84,13 @@ class Stack:
     def kubectl(self, *words: str) -> str:
         """Return what kubectl prints. Raises CommandError if it fails."""
         return run([*self._kubectl, f"--namespace={self.namespace}", *words])
+
+    def shell(self, commands: str) -> None:
+        """Run commands that use kubectl, as a user would. Raises CalledProcessError if one fails."""
+        kubeconfig = Path(self._settings["kubeconfig"])
+        path = f"{self._kubectl[0].parent}:/usr/bin:/bin"
+        environment = {"PATH": path, "KUBECONFIG": kubeconfig, "HOME": kubeconfig.parent}
+        subprocess.run(["bash", "-e", "-c", commands], env=environment, check=True, timeout=300)
 
     def configuration(self, account: str) -> client.Configuration:
         """Return the configuration with which pods of a service account reach the API server."""

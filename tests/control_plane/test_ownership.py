@@ -2,7 +2,6 @@
 
 import re
 import shutil
-import subprocess
 import sys
 
 import pytest
@@ -13,7 +12,7 @@ from ops import stack as commands
 from ops import stack_config
 from ops.engine.builtin_engine import BuiltinEngine
 from tests.control_plane.control_plane import CONTEXT
-from tests.docs.pages import ROOT
+from tests.docs.pages import ROOT, RUNBOOK, script, steps
 from tests.ops.engine.small_programs import run_isolated
 from tools.errors import CommandError
 from tools.kube import rollout
@@ -100,22 +99,17 @@ def test_deployment_of_earlier_release_gets_its_mark(make, new_stack):
         assert "belongs to a stack of an earlier release" in make(command, "c")
 
 
-def test_deployment_is_taken_over_as_documented(make, new_stack, programs, kubeconfig):
-    def shell(script):
-        environment = {"PATH": f"{programs}:/usr/bin:/bin", "KUBECONFIG": str(kubeconfig), "HOME": kubeconfig.parent}
-        subprocess.run(["bash", "-e", "-c", script], env=environment, check=True, timeout=300)
-
+def test_deployment_is_taken_over_as_documented(make, new_stack):
     def claims():
         return new_stack.kubectl("get", "pvc", "data-etcd-0", "--output=jsonpath={.metadata.uid}")
 
     assert make("up", "b") == ""
     new_stack.kubectl("wait", "--for=create", "pvc/data-etcd-0")
     before = claims()
-    section = (ROOT / "docs/pulumi.md").read_text().partition("**To take a deployment over**")[2].partition("\n## ")[0]
-    stop = "\n".join(re.findall(r"(?m)^[$>] (.*)", section))
+    removal = steps(RUNBOOK, "Remove a deployment without Pulumi")
 
-    shell(stop.replace("NAMESPACE=ha-counter", f"NAMESPACE={new_stack.namespace}"))
-    shell(re.search(r"(?m)^  (kubectl .*)", make("up", "c"))[1])
+    new_stack.shell(script(removal[1], removal[2], CONTEXT=CONTEXT, NAMESPACE=new_stack.namespace))
+    new_stack.shell(re.search(r"(?m)^  (kubectl .*)", make("up", "c"))[1])
 
     assert make("up", "c") == ""
     assert claims() == before

@@ -5,6 +5,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
 PAGES = [*ROOT.glob("*.md"), *(ROOT / "docs").glob("*.md")]
+RUNBOOK = ROOT / "docs/recovery.md"
 
 _CODE = re.compile(r"^```\w*\n(?P<block>.*?)^```$|`(?P<span>[^`\n]+)`", re.MULTILINE | re.DOTALL)
 
@@ -34,3 +35,15 @@ def anchors(text):
     """Return the names by which a page's headings can be linked, as GitHub makes them."""
     headings = re.findall(r"^#+ (.+)$", re.sub(r"^```.*?^```$", "", text, flags=re.MULTILINE | re.DOTALL), re.MULTILINE)
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def steps(page: Path, heading: str) -> dict[int, str]:
+    """Return the numbered steps under a heading, by their numbers."""
+    section = re.split(r"(?m)^#+ ", re.split(rf"(?m)^#+ {re.escape(heading)}\n", page.read_text())[1])[0]
+    return {int(number): text for number, text in re.findall(r"(?ms)^(\d+)\. (.*?)(?=^\S|\Z)", section)}
+
+
+def script(*texts: str, **placeholders: str) -> str:
+    """Return the commands that follow prompts in these texts, with values for the words in capitals."""
+    commands = "\n".join(re.findall(r"(?m)^ *[$>] (.*)", "\n".join(texts)))
+    return re.sub(r"[A-Z]{3,}", lambda word: placeholders.get(word[0], word[0]), commands)

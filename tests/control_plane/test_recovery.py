@@ -1,0 +1,68 @@
+"""The runbook's steps that depend on what a real API server still has."""
+
+import re
+
+import pytest
+
+from ha_counter.ownership import STACK_LABEL
+from tests.control_plane.control_plane import CONTEXT
+from tests.docs.pages import ROOT, RUNBOOK, script, steps
+from tools.errors import CommandError
+
+KEPT = ("configmap/etcd-cluster", "pvc/data-etcd-0", "pvc/data-etcd-1", "pvc/data-etcd-2")
+
+
+def install_prometheus_kinds(stack):
+    for kind in ("PodMonitor", "PrometheusRule"):
+        plural, schema = f"{kind.lower()}s", {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+        spec = {
+            "group": "monitoring.coreos.com",
+            "scope": "Namespaced",
+            "names": {"kind": kind, "plural": plural},
+            "versions": [{"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}],
+        }
+        name = f"{plural}.monitoring.coreos.com"
+        definition = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "spec": spec}
+        stack.kube.apply({**definition, "metadata": {"name": name}}, "tests")
+        stack.kubectl("wait", "--for=condition=Established", f"crd/{name}")
+
+
+def forget_resources(stack):
+    """Do what `pulumi state delete --all` does. The built-in engine then refuses the objects, as Pulumi's would."""
+    for item in stack.kube.list_all(selector=f"{STACK_LABEL}=dev"):
+        stack.kube.patch(item, {"metadata": {"labels": {STACK_LABEL: None}}}, "tests")
+    stack.target().config.state_file.unlink()
+    stack.target().config.certificates_file.unlink()
+
+
+def test_fail_back_replaces_forgotten_objects(new_stack):
+    new_stack.nodes.add("a")
+    install_prometheus_kinds(new_stack)
+    new_stack.up(monitoring="operator")
+    kept = new_stack.kubectl("get", *KEPT, "--output=jsonpath={..uid}")
+    forget_resources(new_stack)
+    assert "(#remove-a-deployment-without-pulumi) in `OLD`" in steps(RUNBOOK, "Fail back")[1]
+    removal = steps(RUNBOOK, "Remove a deployment without Pulumi").values()
+    with pytest.raises(CommandError, match="exists and this engine did not make it"):
+        new_stack.up()
+
+    new_stack.shell(script(*removal, CONTEXT=CONTEXT, NAMESPACE=new_stack.namespace))
+    new_stack.up()
+
+    assert new_stack.kubectl("get", *KEPT, "--output=jsonpath={..uid}") == kept
+
+
+@pytest.mark.parametrize("snapshot_volume", ["server", "claim"])
+def test_selector_for_velero_matches_none_of_our_objects(new_stack, snapshot_volume):
+    [selector] = re.findall(r"--selector '(.* notin .*)'", (ROOT / "docs/durability.md").read_text())
+    new_stack.nodes.add("a")
+    new_stack.up(snapshotVolume=snapshot_volume)
+    new_stack.kubectl("create", "configmap", "of-the-team")
+
+    kinds = "all,configmaps,persistentvolumeclaims,secrets"
+    restored = [
+        new_stack.kubectl("get", kinds, "--output=name", f"--selector={selector}", f"--namespace={namespace}").split()
+        for namespace in (new_stack.namespace, f"{new_stack.namespace}-nfs")
+    ]
+
+    assert restored == [["configmap/of-the-team"], []]

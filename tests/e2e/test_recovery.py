@@ -1,0 +1,254 @@
+"""The runbook's commands as printed, on two clusters that share a bucket. OLD is the cluster of all other tests."""
+
+import math
+import os
+import re
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+import requests
+import yaml
+
+from chaos.system import System
+from local.cluster import binaries
+from local.garage import BUCKET, REGION, running_garage
+from local.layout import find_layout
+from ops import pulumi_cli
+from ops.target import local_target
+from tests.docs.pages import ROOT, RUNBOOK, script, steps
+from tests.e2e.commands import CHECKOUT, copy_of_checkout, run
+from tests.e2e.conftest import CLUSTER
+from tools.waiting import wait_for
+
+OLD, NEW = CLUSTER, f"{CLUSTER}-new"
+STACK, NAMESPACE, PORT = "prod", "recovery", 30290
+
+needs_pulumi_cli = pytest.mark.skipif(
+    pulumi_cli.path() is None, reason="there is no `pulumi` on PATH; `make pulumi-cli` installs it"
+)
+
+
+@pytest.fixture(scope="module")
+def images(system):
+    """Start the cluster NEW, and copy the images into its registry. Yields their references by config key."""
+    local = [sys.executable, "-m", "local", f"--cluster={NEW}"]
+    workloads = {"counter": "counter", "etcd": "etcd", "controller": "etcd-controller", "backup": "etcd-backup"}
+    pods = {image: system.pods(workload)[0] for image, workload in workloads.items()} | {"nfs": system.nfs.pods()[0]}
+    references = {f"{image}Image": pod["spec"]["containers"][0]["image"] for image, pod in pods.items()}
+    try:
+        run([*local, "up", "--nodes=1"])
+        for reference in references.values():
+            copy = reference.partition("@")[0].replace(system.layout.registry, find_layout(NEW).registry)
+            run(["sh", "-c", f"docker tag {reference} {copy} && docker push {copy}"], **system.layout.environment)
+        yield references
+    finally:
+        run([*local, "destroy"])
+
+
+@dataclass
+class Operator:
+    """A user with a checkout that has the stack's config, and with a kubeconfig for both clusters."""
+
+    checkout: Path
+    environment: dict[str, str]
+
+    def run(self, commands):
+        """Return what the commands print. The test fails if one of them does."""
+        output = run(["bash", "-e", "-o", "pipefail", "-c", commands], self.checkout, **self.environment)
+        print(commands, output, sep="\n")
+        return output
+
+    def follow(self, heading, *numbers, page=RUNBOOK, **placeholders):
+        """Run the commands of some steps under a heading."""
+        texts = [steps(page, heading)[number] for number in numbers]
+        return self.run(
+            script(*texts, **{"STACK": STACK, "NAMESPACE": NAMESPACE, "OLD": OLD, "NEW": NEW} | placeholders)
+        )
+
+    def make_up(self, context):
+        self.run(f"make up STACK={STACK} CONTEXT={context} ENGINE=local")
+
+    def remove(self, context):
+        self.follow("Remove a deployment without Pulumi", 1, 2, CONTEXT=context)
+
+    def merge(self, keep, drop):
+        self.follow("Merge two deployments", 1, 2, 3, KEEP=keep, DROP=drop)
+        self.remove(drop)
+
+
+@pytest.fixture
+def operator(system, images, tmp_path):
+    checkout, programs = copy_of_checkout(tmp_path), tmp_path / "bin"
+    (tmp_path / "backend").mkdir()
+    programs.mkdir()
+    (programs / "ha-counter").write_text(f'#!/bin/sh\ncd {CHECKOUT} && exec {sys.executable} -m cli "$@"\n')
+    (programs / "ha-counter").chmod(0o755)
+    folders = [programs, binaries.kubernetes("kubectl").parent, Path(pulumi_cli.path() or programs).parent]
+    environment = {
+        "PATH": os.pathsep.join([*map(str, folders), os.environ["PATH"]]),
+        "KUBECONFIG": str(write_kubeconfig(tmp_path / "kubeconfig")),
+        "XDG_STATE_HOME": str(tmp_path / "state"),
+        "PULUMI_BACKEND_URL": (tmp_path / "backend").as_uri(),
+        "PULUMI_CONFIG_PASSPHRASE": "of the user",
+        "PULUMI_SKIP_CONFIRMATIONS": "true",
+        **dict.fromkeys(("NO_PROXY", "no_proxy"), ",".join(str(find_layout(name).network) for name in (OLD, NEW))),
+    }
+    with running_garage(tmp_path / "garage", str(system.layout.gateway)) as garage:
+        config = {
+            **{"context": OLD, "namespace": NAMESPACE, "nodePort": str(PORT), "imageDelivery": "existing", **images},
+            **{"etcdMembers": "1", "counterReplicas": "1", "etcdTls": "false"},
+            **{"offsiteUrl": f"s3://{BUCKET}", "offsiteEndpoint": garage.endpoint, "offsiteRegion": REGION},
+            **{"offsiteAccessKeyId": garage.access_key_id, "offsiteSecretAccessKey": garage.secret_access_key},
+        }
+        content = {"config": {f"ha-counter:{key}": value for key, value in config.items()}}
+        (checkout / f"Pulumi.{STACK}.yaml").write_text(yaml.safe_dump(content))
+        operator = Operator(checkout, environment)
+        yield operator
+        for context in (OLD, NEW):
+            delete_deployment(operator, context)
+
+
+def write_kubeconfig(path):
+    """Write a kubeconfig for both clusters. It has no current context, so each command has to name one."""
+    merged = {"apiVersion": "v1", "kind": "Config", "clusters": [], "users": [], "contexts": []}
+    for name in (OLD, NEW):
+        single = yaml.safe_load(find_layout(name).kubeconfig.read_text())
+        merged["clusters"].append({**single["clusters"][0], "name": name})
+        merged["users"].append({**single["users"][0], "name": name})
+        merged["contexts"].append({"name": name, "context": {"cluster": name, "user": name}})
+    path.write_text(yaml.safe_dump(merged))
+    return path
+
+
+def delete_deployment(operator, context):
+    operator.remove(context)
+    operator.run(f"kubectl delete namespace {NAMESPACE} {NAMESPACE}-nfs --ignore-not-found --context {context}")
+
+
+def counter_in(cluster):
+    return System(local_target("dev", find_layout(cluster)).in_namespace(NAMESPACE), PORT)
+
+
+def increment(cluster, name, key, by=1):
+    with requests.Session() as session:
+        session.trust_env = False
+        url, headers = f"{counter_in(cluster).address}/increment/{name}?by={by}", {"Idempotency-Key": key}
+        return wait_for("an increment", lambda: session.post(url, headers=headers, timeout=10).json().get("value"))
+
+
+def bucket_of(cluster):
+    return counter_in(cluster).get_json("/status")["backup"]["offsite"] or {}
+
+
+def wait_until_uploaded(cluster):
+    """Wait for an upload that has begun after this call."""
+    called_at = time.monotonic()
+    # The replica may report an age that it has read a second earlier.
+    wait_for("an upload", lambda: (bucket_of(cluster).get("age") or math.inf) + 2 < time.monotonic() - called_at)
+
+
+def count_before_failover():
+    assert increment(OLD, "orders", "first", by=10) == 10
+    wait_until_uploaded(OLD)
+
+
+def count_in_both_clusters():
+    """Count in NEW, and in OLD once it has stopped uploading. Each has a counter that the other one lacks."""
+    assert (increment(NEW, "orders", "new"), increment(NEW, "invoices", "new", by=20)) == (11, 20)
+    wait_until_uploaded(NEW)
+    wait_for("a report", lambda: bucket_of(OLD).get("problem"))
+    assert (increment(OLD, "orders", "old", by=290), increment(OLD, "refunds", "old", by=3)) == (300, 3)
+
+
+def assert_merged(cluster):
+    assert [increment(cluster, name, "next") for name in ("orders", "invoices", "refunds")] == [301, 21, 4]
+    retries = [("orders", "first", 10), ("orders", "new", 1), ("orders", "old", 290), ("invoices", "new", 20)]
+    assert [increment(cluster, *retry) for retry in retries] == [10, 11, 300, 20]
+    wait_until_uploaded(cluster)
+    assert bucket_of(cluster)["problem"] is None
+
+
+def test_new_deployment_gets_count_of_old_one(operator):
+    operator.make_up(OLD)
+    count_before_failover()
+    operator.make_up(NEW)
+    count_in_both_clusters()
+    advice = f"`ha-counter restore latest --namespace {NAMESPACE} --context {OLD}`"
+    assert advice in operator.run(f"! ha-counter status --context {OLD} --namespace {NAMESPACE}")
+
+    operator.merge(keep=NEW, drop=OLD)
+
+    assert_merged(NEW)
+
+
+@pytest.mark.long
+def test_snapshots_of_a_rehearsal_are_cleaned_up(operator):
+    """NEW stands in for the rehearsal, and its files are copied to production's volume."""
+    section, upgrading = "A rehearsal on production's export", ROOT / "docs/upgrading.md"
+    export = f"ha-counter export - --context {OLD} --namespace {NAMESPACE} > /dev/null"
+    in_backup = f"kubectl exec -i deployment/etcd-backup --namespace {NAMESPACE}"
+    operator.make_up(OLD)
+    count_before_failover()
+    operator.make_up(NEW)
+    wait_until_uploaded(NEW)
+    operator.run(
+        f"{in_backup} --context {NEW} -- sh -c 'cd /snapshots && tar c epochs.json snapshot-E000002-*' | "
+        f"{in_backup} --context {OLD} -- tar x --touch --directory /snapshots"
+    )
+    assert increment(OLD, "orders", "old", by=290) == 300
+    wait_for("a wrong export", lambda: "with a sum of 10," in operator.run(export))
+
+    check = operator.follow(section, 2, page=upgrading, CONTEXT=OLD)
+    operator.follow(section, 3, page=upgrading, CONTEXT=OLD, EXXXXXX="E000002")
+
+    assert check.startswith("1")
+    assert "snapshot-E000002-" in check
+    assert "with a sum of 300," in operator.run(export)
+
+
+@pytest.mark.long
+@needs_pulumi_cli
+def test_stack_fails_over_and_back_with_pulumi(operator):
+    operator.run(f"pulumi stack init {STACK} && pulumi up")
+    count_before_failover()
+    assert '"The cluster is gone"' in operator.run(f"pulumi config set context {NEW} && ! pulumi up")
+    assert "orders" in operator.follow("The cluster is gone", 2, 3, 4)
+    count_in_both_clusters()
+
+    operator.remove(OLD)
+    with ThreadPoolExecutor() as threads:
+        up = threads.submit(
+            operator.run, f"({script(steps(RUNBOOK, 'Fail back')[2], STACK=STACK, OLD=OLD)}) | tee up.log"
+        )
+        log = operator.checkout / "up.log"
+        wait_for("the warning", lambda: up.done() or (log.exists() and "has gone on without them" in log.read_text()))
+        operator.follow("Fail back", 3)
+        up.result()
+    assert increment(NEW, "tickets", "late") == 1
+    operator.merge(keep=OLD, drop=NEW)
+
+    assert increment(OLD, "tickets", "next") == 2
+    assert_merged(OLD)
+
+
+@pytest.mark.long
+@needs_pulumi_cli
+def test_rehearsal_and_lost_namespaces_with_pulumi(operator):
+    operator.run(f"pulumi stack init {STACK} && pulumi up")
+    count_before_failover()
+
+    output = operator.follow("Rehearse a recovery", 1, 2, 3, CONTEXT=NEW)
+    assert re.search(r"orders +10\n", output)
+    assert "is not being updated" not in output
+
+    # That is what Velero leaves if it restores none of our objects.
+    delete_deployment(operator, OLD)
+    operator.run(f"kubectl create namespace {NAMESPACE} --context {OLD} && pulumi up --refresh")
+    assert (increment(OLD, "orders", "first", by=10), increment(OLD, "orders", "next")) == (10, 11)
+
+    output = operator.run("pulumi config set offsiteSecretAccessKey wrong --secret && pulumi up")
+    assert "warning: The copy in the bucket is not being updated: the keys are refused" in output

@@ -1,0 +1,48 @@
+"""The runbook's commands that configure a rehearsal, with the real Pulumi CLI."""
+
+import json
+import subprocess
+
+import pytest
+
+from ha_counter.settings import _parse
+from tests.docs.pages import RUNBOOK, script, steps
+
+PRODUCTION = {
+    "context": "prod",
+    "registry": "localhost",
+    "offsiteUrl": "s3://numbers",
+    "offsiteAccessKeyId": "me",
+    "offsiteSecretAccessKey": "sesame",
+}
+
+
+@pytest.mark.parametrize(
+    "volume",
+    [
+        {"snapshotVolume": "export", "snapshotExport": "nas:/snapshots"},
+        {"snapshotVolume": "claim", "snapshotClaim": "ours", "offsiteFormerOwner": "ha-counter/old"},
+    ],
+    ids=["export", "claim"],
+)
+def test_rehearsal_gets_a_new_snapshot_claim(project, tmp_path, monkeypatch, volume):
+    def config_of(*options):
+        entries = json.loads(project.type("config", "--json", "--show-secrets", *options))
+        return {key.partition(":")[2]: entry["value"] for key, entry in entries.items()}
+
+    monkeypatch.setenv("PULUMI_CONFIG_PASSPHRASE", "mine")
+    monkeypatch.setenv("PULUMI_SKIP_UPDATE_CHECK", "true")
+    project.type("login", tmp_path.as_uri())
+    project.type("stack", "init", "prod")
+    project.type("config", "set-all", *(f"--secret={key}={value}" for key, value in (PRODUCTION | volume).items()))
+    commands = script(steps(RUNBOOK, "Rehearse a recovery")[1], STACK="prod", CONTEXT="other")
+
+    subprocess.run(["bash", "-e", "-c", commands], cwd=project.folder, check=True)
+
+    settings = _parse(config_of("--stack=rehearsal"), required=[])
+    assert (settings["snapshot_volume"], settings["snapshot_claim"], settings["offsite_read_only"]) == (
+        "claim",
+        "",
+        True,
+    )
+    assert config_of() == PRODUCTION | volume, "production is still selected, and unchanged"
