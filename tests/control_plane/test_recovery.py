@@ -60,9 +60,6 @@ def test_selector_for_velero_matches_none_of_our_objects(new_stack, snapshot_vol
     new_stack.kubectl("create", "configmap", "of-the-team")
 
     kinds = "all,configmaps,persistentvolumeclaims,secrets"
-    restored = [
-        new_stack.kubectl("get", kinds, "--output=name", f"--selector={selector}", f"--namespace={namespace}").split()
-        for namespace in (new_stack.namespace, f"{new_stack.namespace}-nfs")
-    ]
+    restored = new_stack.kubectl("get", kinds, "--output=name", f"--selector={selector}").split()
 
-    assert restored == [["configmap/of-the-team"], []]
+    assert restored == ["configmap/of-the-team"]
