@@ -212,8 +212,10 @@ def test_snapshots_of_a_rehearsal_are_cleaned_up(operator):
 
 @pytest.mark.long
 @needs_pulumi_cli
-def test_stack_fails_over_and_back_with_pulumi(operator):
-    operator.run(f"pulumi stack init {STACK} && pulumi up")
+@pytest.mark.parametrize("volume", ["claim", "server"])
+def test_stack_fails_over_and_back_with_pulumi(operator, volume):
+    """With a claim, backup usually starts before the members, which then wait. With the NFS server, it starts later."""
+    operator.run(f"pulumi stack init {STACK} && pulumi config set snapshotVolume {volume} && pulumi up")
     count_before_failover()
     assert '"The cluster is gone"' in operator.run(f"pulumi config set context {NEW} && ! pulumi up")
     assert "orders" in operator.follow("The cluster is gone", 2, 3, 4)
@@ -226,8 +228,11 @@ def test_stack_fails_over_and_back_with_pulumi(operator):
         )
         log = operator.checkout / "up.log"
         wait_for("the warning", lambda: up.done() or (log.exists() and "has gone on without them" in log.read_text()))
-        operator.follow("Fail back", 3)
-        up.result()
+        if up.done():
+            assert "warning: The copy in the bucket is not being updated: another deployment" in up.result()
+        else:
+            operator.follow("Fail back", 3)
+            up.result()
     assert increment(NEW, "tickets", "late") == 1
     operator.merge(keep=OLD, drop=NEW)
 
