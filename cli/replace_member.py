@@ -25,9 +25,7 @@ def replace(deployment: Deployment, member: int, yes: bool) -> None:
         )
         request = cluster_record.write_request(kube, namespace, ManualRequest("", Wish.REPLACE, member=member))
     elif (request.wish, request.member) != (Wish.REPLACE, member):
-        raise CommandError(
-            f"`{cluster_record.command_for(deployment, request)}` is still under way: wait until it is done, or "
-            f"withdraw it with {deployment.complete_commands(f'`{WITHDRAW_COMMAND}`')}"
-        )
+        advice = deployment.complete_commands(f"wait until it is done, or withdraw it with `{WITHDRAW_COMMAND}`")
+        raise CommandError(f"`{cluster_record.command_for(deployment, request)}` is still under way: {advice}")
     cluster_record.wait_until_healthy(deployment, request)
     placement.print_warning(deployment)
