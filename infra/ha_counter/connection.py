@@ -16,6 +16,7 @@ from requests.utils import get_environ_proxies
 
 from ha_counter.errors import CommandError
 from ha_counter.kubeconfig import Context, Fields
+from ha_counter.login_plugin import LoginPlugin
 
 # Seconds. A connection may be dead, as after this machine was asleep. Webhooks may take ten seconds to answer.
 CONNECT_TIMEOUT = 5.0
@@ -39,10 +40,12 @@ class Connection:
         self._impersonation = _impersonation(context.user)
         # kubectl sends no credentials without TLS.
         self._user = context.user if self.server.startswith("https:") else {}
+        needs_plugin = "exec" in self._user and not self._user.keys() & _LOGIN_FIELDS
+        self._plugin = LoginPlugin(self._user["exec"], context.cluster) if needs_plugin else None
         self._server_name = context.cluster.get("tls-server-name")
         try:
             self._proxy = urlsplit(context.cluster.get("proxy-url") or _proxy_from_environment(self.server))
-            self._login = _log_in(context, self.server, self._user)
+            self._login = _log_in(context, self.server, self._plugin.credentials() if self._plugin else self._user)
             self._tls = _tls_context(self._login)
             self._pool = self._new_pool()
         except Exception as error:
@@ -77,6 +80,8 @@ class Connection:
     def _headers(self) -> list[tuple[str, str]]:
         """Return who the user is. Tokens are renewed when they expire, in their file or by their plugin."""
         logins = [self._login.get_api_key_with_prefix(key) for key in [*self._login.api_key]]
+        if self._plugin and (token := self._plugin.credentials().get("token")):
+            logins = [f"Bearer {token}"]
         if "tokenFile" in self._user:
             with suppress(OSError):
                 logins = [f"Bearer {Path(self._user['tokenFile']).read_text(encoding='utf-8')}"]
@@ -101,8 +106,7 @@ def _log_in(context: Context, server: str, user: Fields) -> Any:  # noqa: ANN401
     from kubernetes.client import Configuration  # only here: it takes a second
     from kubernetes.config.kube_config import KubeConfigLoader
 
-    if user.keys() & _LOGIN_FIELDS:
-        user = {key: value for key, value in user.items() if key != "exec"}
+    user = {key: value for key, value in user.items() if key != "exec"}
     only_context = {
         "contexts": [{"name": "only", "context": {"cluster": "only", "user": "only"}}],
         "clusters": [{"name": "only", "cluster": context.cluster | {"server": server}}],
@@ -110,8 +114,6 @@ def _log_in(context: Context, server: str, user: Fields) -> Any:  # noqa: ANN401
     }
     login = Configuration()
     KubeConfigLoader(only_context, "only", config_persister=context.save_user).load_and_set(login)
-    if "exec" in user and not (login.api_key or login.cert_file):  # the client would go on without a login
-        raise CommandError(f"its plugin has failed. Log in again, or install {user['exec'].get('command')}")
     return login
 
 

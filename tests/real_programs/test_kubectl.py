@@ -5,6 +5,7 @@ import json
 import os
 import ssl
 import subprocess
+import sys
 import threading
 from contextlib import ExitStack, contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -31,6 +32,15 @@ ANSWERS = {
 PLUGIN = """#!/bin/sh
 printf '{"apiVersion": "client.authentication.k8s.io/v1", "kind": "ExecCredential", "status": {"token": "%s"}}' \
     "$1$SUFFIX-$(basename "$(pwd -P)")"
+"""
+
+
+# Prints a login with the certificate beside it.
+CERTIFICATE_PLUGIN = f"""#!{sys.executable}
+import json, pathlib
+files = {{"clientCertificateData": "user.crt", "clientKeyData": "user.key"}}
+status = {{field: pathlib.Path(__file__).with_name(name).read_text() for field, name in files.items()}}
+print(json.dumps({{"apiVersion": "client.authentication.k8s.io/v1", "kind": "ExecCredential", "status": status}}))
 """
 
 
@@ -78,6 +88,7 @@ KUBECONFIGS = {
     "token and token file": [config("prod", user={"token": "t", "tokenFile": "token"})],
     "password": [config("prod", user={"username": "me", "password": "sesame"})],
     "plugin beside its file": [{}, config("prod", user=plugin("./plugin", env=[{"name": "SUFFIX", "value": "2"}]))],
+    "plugin with certificate": [config("prod", user=plugin("./certificate-plugin"))],
     "plugin and token": [config("prod", user={"token": "t", **plugin("./plugin")})],
     "plugin and certificate": [config("prod", user={**CERTIFICATE, **plugin("./plugin")})],
     "no verification": [config("prod", cluster={"certificate-authority": "", "insecure-skip-tls-verify": True})],
@@ -139,7 +150,8 @@ def judge(kubectl_program, tmp_path, monkeypatch):
     tls.verify_mode = ssl.CERT_OPTIONAL
     tls.load_cert_chain(own.certificate, own.key)
     beside = {"ca.crt": own.authorities, "user.crt": user.certificate, "user.key": user.key}
-    beside = {name: file.read_text() for name, file in beside.items()} | {"token": "in-file\n", "plugin": PLUGIN}
+    beside = {name: file.read_text() for name, file in beside.items()}
+    beside |= {"token": "in-file\n", "plugin": PLUGIN, "certificate-plugin": CERTIFICATE_PLUGIN}
     monkeypatch.chdir(tmp_path)
 
     def write(number, content, values):

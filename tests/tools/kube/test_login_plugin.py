@@ -1,0 +1,53 @@
+"""Login plugins. tests/real_programs/test_kubectl.py compares their credentials with those that kubectl sends."""
+
+import json
+import os
+import pty
+import subprocess
+import sys
+
+import pytest
+
+from ha_counter.login_plugin import LoginPlugin
+
+# Its token is the code that the user types. Without a terminal, it reads nothing.
+PROMPTING_PLUGIN = """
+echo 'Enter your code:' >&2
+read -r code
+printf '{"status": {"token": "%s"}}' "${code:-none}"
+"""
+
+# Prints the token, and then the input that the plugin has left.
+COMMAND = f"""
+import sys
+from ha_counter.login_plugin import LoginPlugin
+print(LoginPlugin({{"command": "sh", "args": ["-c", {PROMPTING_PLUGIN!r}]}}, {{}}).credentials()["token"])
+print("" if sys.stdin.isatty() else sys.stdin.read(), end="")
+"""
+
+
+def run_with_piped_output(**options):
+    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+    command = [sys.executable, "-c", COMMAND]
+    return subprocess.run(command, env=environment, capture_output=True, text=True, check=True, timeout=60, **options)
+
+
+def test_prompt_is_shown_while_output_is_piped():
+    keyboard, terminal = pty.openpty()
+    with open(keyboard, "wb", buffering=0) as keys, open(terminal, "rb") as stdin:
+        keys.write(b"4711\n")
+        done = run_with_piped_output(stdin=stdin)
+
+    assert (done.stderr, done.stdout) == ("Enter your code:\n", "4711\n")
+
+
+def test_plugin_leaves_piped_input_alone():
+    assert run_with_piped_output(input="a snapshot\n").stdout == "none\na snapshot\n"
+
+
+@pytest.mark.parametrize(("expiry", "runs"), [("2000-01-01T00:00:00Z", 2), ("2999-01-01T00:00:00.123456789Z", 1)])
+def test_token_is_renewed_only_after_expiry(expiry, runs):
+    answer = json.dumps({"status": {"token": "%s", "expirationTimestamp": expiry}})
+    plugin = LoginPlugin({"command": "sh", "args": ["-c", f"printf '{answer}' $$"]}, {})
+
+    assert len({plugin.credentials()["token"] for _ in range(2)}) == runs
