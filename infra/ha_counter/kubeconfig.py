@@ -22,6 +22,9 @@ SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 # The fields whose paths are relative to their file.
 _PATH_FIELDS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
 
+# kubectl's parser is a port of libyaml, which accepts tabs in more places than PyYAML's own parser does.
+_LOADER = yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader
+
 
 @dataclass(frozen=True)
 class Context:
@@ -100,9 +103,12 @@ def _read(kubeconfig: str) -> list[_File]:
 
 
 def _parse(content: str | bytes, title: str) -> Fields:
-    """Return a file's fields. The error quotes nothing, because the file has credentials."""
+    """Return the fields of a file's first document. The error quotes nothing, because the file has credentials."""
     try:
-        return dict(yaml.safe_load(content) or {})
+        return dict(next(yaml.load_all(content, _LOADER), None) or {})
+    except yaml.MarkedYAMLError as error:
+        line = f" at line {error.problem_mark.line + 1}" if error.problem_mark else ""
+        raise CommandError(f"{title} has invalid YAML or JSON{line}") from None
     except (yaml.YAMLError, TypeError, ValueError):
         raise CommandError(f"{title} is not a map in YAML or JSON") from None
 

@@ -67,6 +67,7 @@ def part(content, *keys):
 
 
 STAGING, PROD = config("staging"), config("prod")
+INLINE = yaml.safe_dump(config("prod", cluster={"certificate-authority": "", "insecure-skip-tls-verify": True}))
 CERTIFICATE = {"client-certificate": "user.crt", "client-key": "user.key"}
 IMPERSONATION = {"as": "jürgen", "as-uid": "7", "as-groups": ["a", "b"], "as-user-extra": {"x.io/y": ["1", "2"]}}
 
@@ -78,6 +79,10 @@ KUBECONFIGS = {
     "current context of another file": [{"current-context": "prod"}, STAGING, PROD],
     "first entries": [STAGING, config("staging", cluster={"server": "HTTPS/2"}, user={"as": "2"}, namespace="two")],
     "entries in several files": [part(STAGING, "current-context", "contexts"), part(STAGING, "users"), STAGING],
+    "final separator": [f"{INLINE}---\n"],
+    "second document": [f"{INLINE}---\ncurrent-context: gone\n"],
+    "trailing tabs": [INLINE.replace("\n", "\t\n")],
+    "JSON with tabs": [json.dumps(yaml.safe_load(INLINE), indent="\t")],
     "namespace": [config("prod", namespace="shop")],
     "impersonation": [config("prod", user={"token": "t", **IMPERSONATION})],
     "certificate": [config("prod", user=CERTIFICATE)],
@@ -160,7 +165,7 @@ def judge(kubectl_program, tmp_path, monkeypatch):
         if content is not None:
             text = content if isinstance(content, str) else yaml.safe_dump(content)
             for word, value in values.items():
-                text = text.replace(f": {word}", f": {value}")
+                text = text.replace(f": {word}", f": {value}").replace(f': "{word}', f': "{value}')
             file.write_text(text, encoding="utf-8")
         for name, text in beside.items() if isinstance(content, dict) and content else ():
             file.with_name(name).write_text(text)

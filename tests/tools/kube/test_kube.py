@@ -75,6 +75,11 @@ def test_empty_kubeconfig_variable_selects_default_file(server, home, monkeypatc
     Kube("test", "").kinds("v1")
 
 
+def test_invalid_kubeconfig_names_line_without_quoting_it():
+    with pytest.raises(CommandError, match=r"^the kubeconfig's content has invalid YAML or JSON at line 3$"):
+        Kube("test", "users:\n- user:\n    token: sesame: open\n")
+
+
 def test_hanging_api_server_is_reported(tmp_path, monkeypatch):
     monkeypatch.setattr(connection, "ANSWER_TIMEOUT", 0.01)
     with socket.socket() as silent_server:
