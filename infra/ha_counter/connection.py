@@ -3,6 +3,7 @@
 Kubernetes' Python client only logs in. Its own requests ignore impersonation, and its WebSockets drop such headers.
 """
 
+import socket
 import ssl
 from contextlib import suppress
 from ipaddress import ip_address
@@ -10,9 +11,11 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
+import socks
 import urllib3
 import websocket
 from requests.utils import get_environ_proxies
+from urllib3.contrib.socks import SOCKSProxyManager
 
 from ha_counter.errors import CommandError
 from ha_counter.kubeconfig import Context, Fields
@@ -69,6 +72,7 @@ class Connection:
             header=[f"{name}: {value}" for name, value in headers],
             sslopt={"context": self._tls, "server_hostname": self._server_name},
             redirect_limit=0,
+            socket=self._connect_through_socks() if self._has_socks_proxy else None,
             http_proxy_host=self._proxy.hostname,
             http_proxy_port=self._proxy.port or 80,
             http_proxy_auth=self._proxy_login(),
@@ -87,6 +91,27 @@ class Connection:
                 logins = [f"Bearer {Path(self._user['tokenFile']).read_text(encoding='utf-8')}"]
         return [*(("Authorization", login.strip()) for login in logins[:1]), *self._impersonation]
 
+    @property
+    def _has_socks_proxy(self) -> bool:
+        return self._proxy.scheme in ("socks5", "socks5h")
+
+    def _connect_through_socks(self) -> socket.socket:
+        """Return a connection to the API server. websocket-client would need a second SOCKS library for this."""
+        server, (user, password) = urlsplit(self.server), self._proxy_login() or (None, None)
+        has_tls = server.scheme == "https"
+        connection: socket.socket = socks.create_connection(
+            (server.hostname, server.port or (443 if has_tls else 80)),
+            CONNECT_TIMEOUT,
+            proxy_type=socks.SOCKS5,
+            proxy_addr=self._proxy.hostname,
+            proxy_port=self._proxy.port,
+            proxy_username=user,
+            proxy_password=password,
+        )
+        if has_tls:
+            return self._tls.wrap_socket(connection, server_hostname=self._server_name or server.hostname)
+        return connection
+
     def _proxy_login(self) -> tuple[str, str] | None:
         return (unquote(self._proxy.username), unquote(self._proxy.password or "")) if self._proxy.username else None
 
@@ -97,6 +122,10 @@ class Connection:
         if not self._proxy.hostname:
             return urllib3.PoolManager(**options)
         login = self._proxy_login()
+        if self._has_socks_proxy:
+            # With socks5h, the proxy resolves the server's name, as it does for kubectl. Only a bastion may know it.
+            url = f"socks5h://{self._proxy.netloc.rpartition('@')[2]}"
+            return SOCKSProxyManager(url, *(login or (None, None)), **options)
         headers = urllib3.make_headers(proxy_basic_auth=login and ":".join(login))
         return urllib3.ProxyManager(self._proxy.geturl(), proxy_headers=headers, **options)
 

@@ -17,6 +17,7 @@ import yaml
 
 from ha_counter.objects import named
 from tests.app.identities import Identities
+from tests.socks_proxy import socks_proxy
 from tools.errors import CommandError
 from tools.kube.kube import Kube
 
@@ -69,6 +70,7 @@ def part(content, *keys):
 STAGING, PROD = config("staging"), config("prod")
 INLINE = yaml.safe_dump(config("prod", cluster={"certificate-authority": "", "insecure-skip-tls-verify": True}))
 CERTIFICATE = {"client-certificate": "user.crt", "client-key": "user.key"}
+BEHIND_BASTION = {"server": "https://api.invalid/prod", "tls-server-name": "etcd0"}
 IMPERSONATION = {"as": "jürgen", "as-uid": "7", "as-groups": ["a", "b"], "as-user-extra": {"x.io/y": ["1", "2"]}}
 
 # The files in KUBECONFIG, each in a folder of its own. None is a missing file. `judge` replaces the capitals.
@@ -100,6 +102,7 @@ KUBECONFIGS = {
     "server's name": [config("prod", cluster={"tls-server-name": "etcd0"})],
     "server without scheme": [config("prod", cluster={"server": "ADDRESS"})],
     "token without TLS": [config("prod", cluster={"server": "PLAIN/prod"}, user={"token": "t", "as": "me"})],
+    "SOCKS proxy": [config("prod", cluster=BEHIND_BASTION | {"proxy-url": "SOCKS"})],
     "proxy": [config("prod", cluster={"server": "http://127.0.0.1:1", "proxy-url": "PLAIN"})],
 }
 
@@ -197,6 +200,7 @@ def judge(kubectl_program, tmp_path, monkeypatch):
     with ExitStack() as stack:
         address, plain = (stack.enter_context(recording_server(requests, each)) for each in (tls, None))
         values = {"HTTPS": f"https://{address}", "ADDRESS": plain, "PLAIN": f"http://{plain}"}
+        values["SOCKS"] = stack.enter_context(socks_proxy({("api.invalid", 443): address}))
         for word, file in (("CERT", user.certificate), ("KEY", user.key)):
             values[word] = base64.b64encode(file.read_bytes()).decode()
         yield judge
