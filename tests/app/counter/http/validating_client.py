@@ -23,7 +23,18 @@ def validate_answer(result, responses, shared_responses):
         description = shared_responses[description["$ref"].rpartition("/")[2]]
     media_type = result.headers["content-type"]
     content = result.text if media_type == "text/plain" else result.json
-    validate(content, description["content"][media_type]["schema"], cls=OAS31Validator)
+    validate(content, without_undeclared_fields(description["content"][media_type]["schema"]), cls=OAS31Validator)
     for name, header in description.get("headers", {}).items():
         if name in result.headers:
             validate(result.headers[name], header["schema"], cls=OAS31Validator)
+
+
+def without_undeclared_fields(schema):
+    """Return a stricter schema. Clients must accept future fields, but they can use only those that are declared."""
+    if not isinstance(schema, dict):
+        return schema
+    strict = {key: without_undeclared_fields(value) for key, value in schema.items()}
+    if schema.get("type") == "object":
+        assert schema.get("additionalProperties") is True, "generated clients would throw at a future field"
+        strict["additionalProperties"] = False
+    return strict
