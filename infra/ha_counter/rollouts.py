@@ -13,6 +13,9 @@ _WAITING_REASONS = ("FailedBinding", "ExternalProvisioning")
 # Warnings that only say that a pod waits. Another warning says why.
 _VAGUE_WARNING = re.compile(r"Error: \w+$|Unable to attach or mount volumes")
 
+# A mount fails like this if the node has no NFS client, or no kernel module. Other failures are normal while the server
+# starts.
+_NO_NFS_CLIENT = re.compile(r"-t nfs.*(bad option|unknown filesystem type|No such device|not supported)", re.DOTALL)
 _NFS_ADVICE = "where nodes can't mount NFS, set `snapshotVolume` to `claim` or `none`"
 
 
@@ -80,7 +83,7 @@ def reasons(cluster: Cluster, live: Object) -> Iterator[str]:
     for item in [*creators, *pods, *claims]:
         if (event := last.get(item["metadata"]["uid"])) and not _is_over(event, item):
             message = event["message"]
-            advice = f" ({_NFS_ADVICE})" if "-t nfs" in message else ""
+            advice = f" ({_NFS_ADVICE})" if _NO_NFS_CLIENT.search(message) else ""
             yield f"{item['metadata']['name']}: {' '.join(message.split())}{advice}"
     for pod in pods:
         yield from _last_failures(pod)

@@ -168,6 +168,13 @@ Output: mount: /var/lib/kubelet/pods/1: bad option; for several filesystems (e.g
     assert "\n" not in message
 
 
+def test_starting_nfs_server_causes_no_advice(stuck):
+    failed = "Mounting arguments: -t nfs 10.96.0.9:/snapshots /var/lib/kubelet\nOutput: mount.nfs: Connection refused"
+    stuck.put(event("web-1-a", "FailedMount", failed))
+
+    assert rollout_error(stuck).endswith("mount.nfs: Connection refused")
+
+
 def test_stuck_old_pod_comes_with_command(stuck):
     """As Kubernetes 1.35.0 to 1.35.3 leave it."""
     single = workload({**ROLLED_OUT, "updateRevision": "new"})
