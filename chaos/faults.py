@@ -73,7 +73,7 @@ def _kill(system: System, pod: Pod) -> None:
 
     def restarts() -> int:
         [now] = [one for one in system.pods() if one["metadata"]["uid"] == pod["metadata"]["uid"]]
-        return int(now["status"]["containerStatuses"][0]["restartCount"])
+        return sum(container["restartCount"] for container in now["status"]["containerStatuses"])
 
     before = restarts()
     processes.kill(system, pod)

@@ -67,11 +67,15 @@ def _read(kube: Kube, pod: Object, path: str) -> dict[str, Any]:
 
 def _variable(pod: Object, name: str) -> str:
     """Return the value of an environment variable of a pod or its template, or "" if it is not set."""
-    variables = [each for container in pod["spec"].get("containers", []) for each in container.get("env", [])]
+    variables = _own_container(pod["spec"].get("containers", [])).get("env", [])
     return next((each.get("value", "") for each in variables if each["name"] == name), "")
 
 
 def _is_running(pod: Object) -> bool:
     """Return whether the pod's container runs. One that has not started yet, or has crashed, remembers nothing."""
-    containers = pod.get("status", {}).get("containerStatuses", [])
-    return any("running" in container["state"] for container in containers)
+    return "running" in _own_container(pod.get("status", {}).get("containerStatuses", [])).get("state", {})
+
+
+def _own_container(containers: list[Object]) -> Object:
+    """Return the counter's spec or status among those of injected sidecars, or {} if it has none yet."""
+    return next((each for each in containers if each["name"] == "counter"), {})

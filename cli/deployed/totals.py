@@ -73,7 +73,7 @@ def key_of(name: str) -> str:
 def etcdctl(kube: Kube, namespace: str, *words: str, member: str = "") -> dict[str, Any]:
     """Return etcdctl's answer from the pod `member`, or else from a ready member's. Raises CommandError."""
     member = member or first_pod(kube, namespace, "etcd")["metadata"]["name"]
-    return dict(json.loads(kube.execute(namespace, member, ["etcdctl", "--write-out=json", *words])))
+    return dict(json.loads(kube.execute(namespace, member, "etcd", ["etcdctl", "--write-out=json", *words])))
 
 
 def totals_in(answer: Mapping[str, Any], field: str) -> dict[str, int | None]:

@@ -136,6 +136,8 @@ def pod_template(
             labels={**labels, **_NO_MESH_LABELS},
             annotations={
                 **annotations,
+                # Otherwise `kubectl exec` and `logs` choose the first container, which may be an injected sidecar.
+                "kubectl.kubernetes.io/default-container": container.name,
                 **_NO_MESH_ANNOTATIONS,
                 **(_SAFE_TO_EVICT if scratch else {}),
                 **_scrape_annotations(shared, workload),

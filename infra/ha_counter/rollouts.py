@@ -94,23 +94,28 @@ def reasons(cluster: Cluster, live: Object) -> Iterator[str]:
 def _is_over(event: Object, subject: Object) -> bool:
     """Return whether an object has got past an event's problem. Events stay for an hour."""
     spec, status = subject["spec"], subject.get("status", {})
+    are_running = ["running" in container["state"] for container in status.get("containerStatuses", [])]
     match event["reason"]:
         case "FailedCreate":
             return bool(status.get("replicas", 0) >= spec.get("replicas", 1))
         case "FailedScheduling":
             return "nodeName" in spec
-        case "FailedAttachVolume" | "FailedMount" | "FailedCreatePodSandBox" | "Failed":
-            return any("running" in container["state"] for container in status.get("containerStatuses", []))
+        case "FailedAttachVolume" | "FailedMount" | "FailedCreatePodSandBox":
+            return any(are_running)
+        case "Failed":  # an injected sidecar may run while our image can't be pulled
+            return bool(are_running) and all(are_running)
     return False
 
 
 def _last_failures(pod: Object) -> Iterator[str]:
     """Yield how each container of a pod has failed last, with the last line of its log."""
-    for container in pod.get("status", {}).get("containerStatuses", []):
+    containers = pod.get("status", {}).get("containerStatuses", [])
+    for container in containers:
         end = container["state"].get("terminated") or container.get("lastState", {}).get("terminated")
         if end and end["exitCode"]:
             last_line = end.get("message", "").strip().rpartition("\n")[2]
-            failure = f"{pod['metadata']['name']} has ended with {end.get('reason', 'Error')} ({end['exitCode']})"
+            name = pod["metadata"]["name"] + (f" (container {container['name']})" if containers[1:] else "")
+            failure = f"{name} has ended with {end.get('reason', 'Error')} ({end['exitCode']})"
             yield f"{failure}: {last_line}" if last_line else failure
 
 

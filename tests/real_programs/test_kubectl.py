@@ -184,7 +184,10 @@ def judge(kubectl_program, tmp_path, monkeypatch):
             kube = Kube(context, kubeconfig)
             namespace = kube.context.namespace or "default"
             kube.get(named("Pod", namespace, "web"))
-            for call in (lambda: kube.execute(namespace, "web", ["date"]), lambda: kube.forward(namespace, "web", 80)):
+            for call in (
+                lambda: kube.execute(namespace, "web", "app", ["date"]),
+                lambda: kube.forward(namespace, "web", 80),
+            ):
                 with pytest.raises(CommandError):
                     call()
 

@@ -70,9 +70,9 @@ class Kube(Cluster):
         connection = self._open(namespace, pod, "portforward", {"ports": port}, f"port {port} can't be reached")
         return PortForward(connection, [port])
 
-    def execute(self, namespace: str, pod: str, command: Sequence[str]) -> str:
-        """Return what a program prints in a pod, as `kubectl exec` runs it. Raises CommandError if it fails."""
-        query = {"command": command, "stdout": "true", "stderr": "true"}
+    def execute(self, namespace: str, pod: str, container: str, command: Sequence[str]) -> str:
+        """Return what a program prints in a container, as `kubectl exec` runs it. Raises CommandError if it fails."""
+        query = {"container": container, "command": command, "stdout": "true", "stderr": "true"}
         channels = defaultdict[int, bytearray](bytearray)
         with closing(self._open(namespace, pod, "exec", query, f"can't run {command[0]}")) as connection:
             connection.settimeout(_EXECUTE_TIMEOUT)

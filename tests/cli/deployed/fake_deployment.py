@@ -62,12 +62,12 @@ class FakeDeployment(InMemoryKube):
             record, epoch=record.epoch + 1, progress=RequestProgress(record.request.id, DONE, record.epoch)
         )
 
-    def execute(self, namespace, pod, command):
+    def execute(self, namespace, pod, container, command):
         """Answer as etcdctl does if it is asked for all totals."""
         if isinstance(self.totals, str):
             raise CommandError(self.totals)
         *words, limit, key = command
-        assert (words, key) == (["etcdctl", "--write-out=json", "get", "--prefix"], "n/")
+        assert (container, words, key) == ("etcd", ["etcdctl", "--write-out=json", "get", "--prefix"], "n/")
         listed = sorted(self.totals.items())[: int(limit.removeprefix("--limit=")) or None]
         pairs = [{"key": _encode(f"n/{name}"), "value": _encode(str(total))} for name, total in listed]
         return json.dumps({"kvs": pairs, "count": len(self.totals)} if pairs else {})
@@ -76,7 +76,8 @@ class FakeDeployment(InMemoryKube):
         """Add a pod whose container has this state. Connections to its port reach a port of this machine."""
         name = f"{workload}-{number}"
         metadata = {"namespace": NAMESPACE, "name": name, "labels": labels(workload, "any")}
-        status = {"conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": [{"state": {state: {}}}]}
+        containers = [{"name": "sidecar", "state": {"running": {}}}, {"name": workload, "state": {state: {}}}]
+        status = {"conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": containers}
         self.put({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {}, "status": status})
         self.ports[NAMESPACE, name, port] = local_port
 

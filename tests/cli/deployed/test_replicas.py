@@ -51,7 +51,9 @@ def test_ended_pod_is_not_awaited():
 
 
 def spec(**variables):
-    return {"containers": [{"env": [{"name": name, "value": value} for name, value in variables.items()]}]}
+    sidecar = {"name": "agent", "env": [{"name": "LOOPBACK_PORT", "value": "9"}]}
+    own = {"name": "counter", "env": [{"name": name, "value": value} for name, value in variables.items()]}
+    return {"containers": [sidecar, own]}
 
 
 @pytest.mark.parametrize(("variables", "port"), [({}, 8080), ({"LOOPBACK_PORT": "8083"}, 8083)])

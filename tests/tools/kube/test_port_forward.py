@@ -69,4 +69,4 @@ def test_missing_right_is_named(tmp_path):
         FakeHttpServer({request: Answer(b'{"message": "forbidden"}', 403)}) as server,
         pytest.raises(CommandError, match=expected),
     ):
-        client_of(server.port, tmp_path).execute("app", "web", ["date"])
+        client_of(server.port, tmp_path).execute("app", "web", "app", ["date"])

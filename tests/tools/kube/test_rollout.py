@@ -135,6 +135,16 @@ def test_failed_pull_gives_registry_message(stuck):
     assert rollout_error(stuck).endswith(f" s: web-1-a: {refused}")
 
 
+def test_running_sidecar_hides_no_failure(stuck):
+    crashed = {"name": "web", "state": {"terminated": {"exitCode": 1}}}
+    pod = item("v1", "Pod", "web-1-a")
+    pod["status"]["containerStatuses"] = [{"name": "agent", "state": {"running": {}}}, crashed]
+    stuck.put(pod)
+    stuck.put(event("web-1-a", "Failed", "Failed to pull image"))
+
+    assert rollout_error(stuck).endswith("Failed to pull image; web-1-a (container web) has ended with Error (1)")
+
+
 def test_claim_without_volume_gives_reason(stuck):
     claim = item("v1", "PersistentVolumeClaim", "data")
     waits = "Waiting for a volume to be created either by the external provisioner 'ebs.csi.aws.com' or manually"
