@@ -60,7 +60,11 @@ LABEL org.opencontainers.image.title="ha-counter: etcd" \
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends bind9-dnsutils \
     && rm -rf /var/lib/apt/lists/*
-COPY --from=etcd-binaries /usr/local/bin/etcd /usr/local/bin/etcdctl /usr/local/bin/etcdutl /usr/local/bin/
+COPY --from=etcd-binaries /usr/local/bin/etcd /usr/local/bin/etcdutl /usr/local/bin/
+# `kubectl exec` passes on a proxy that the platform has injected, and etcdctl would use it to reach the other members.
+COPY --from=etcd-binaries /usr/local/bin/etcdctl /usr/local/libexec/
+RUN printf '#!/bin/sh\nNO_PROXY="*" no_proxy="*" exec /usr/local/libexec/etcdctl "$@"\n' > /usr/local/bin/etcdctl \
+    && chmod 755 /usr/local/bin/etcdctl
 # What a member needs of it, which is all in the standard library.
 COPY --chown=65532:65532 app/service/__init__.py app/service/environment.py app/service/epochs.py \
     app/service/files.py app/service/tls.py app/service/versions.py app/service/web.py ./service/

@@ -8,6 +8,10 @@ from member.launcher import Launcher
 from member.settings import MemberSettings
 from service.environment import SettingsError, new_parser, parse_environment
 
+# Some platforms inject HTTPS_PROXY into every pod, and etcd would send its peer traffic there. The pod's own spec can't
+# prevent that, because the injected variables may come later and win.
+_NO_PROXY = {"NO_PROXY": "*", "no_proxy": "*"}
+
 
 def main() -> int:
     """Replace this process with etcd. Returns only if that fails: 2 if the environment is invalid, else 1."""
@@ -18,7 +22,7 @@ def main() -> int:
         launcher = Launcher(parse_environment(MemberSettings, os.environ))
         command = launcher.wait_for_etcd_command()
         launcher.log(f"starting {' '.join(command)}")
-        os.execvp(command[0], command)  # so that signals reach etcd itself
+        os.execvpe(command[0], command, {**os.environ, **_NO_PROXY})  # so that signals reach etcd itself
     except SettingsError as error:
         print(error, file=sys.stderr)
         return 2

@@ -50,6 +50,11 @@ _POLL_INTERVAL = 0.05
 _APP = Path(__file__).parents[3] / "app"
 _FORMATS = Path(__file__).parent / "formats"
 
+# All programs get a proxy that does not answer, as if the platform had injected it. Only the bucket is exempt.
+_INJECTED_PROXY = {
+    **dict.fromkeys(("HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy"), f"http://{_HOST}:3128"),
+    **dict.fromkeys(("NO_PROXY", "no_proxy"), f"localhost,127.0.0.1,.svc,.cluster.local,{_HOST}"),
+}
 
 # The folder with etcd's programs, here as in containers.
 PROGRAMS = Path("/usr/local/bin")
@@ -420,7 +425,7 @@ def _start_module(
     with log.open("ab") as file:
         return subprocess.Popen(
             [*command_prefix, sys.executable, "-u", "-m", module],
-            env={"PATH": os.environ["PATH"], "PYTHONPATH": str(_APP), **environment},
+            env={"PATH": os.environ["PATH"], "PYTHONPATH": str(_APP), **_INJECTED_PROXY, **environment},
             stdin=subprocess.DEVNULL,
             stdout=file,
             stderr=file,
