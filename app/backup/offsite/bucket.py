@@ -23,6 +23,7 @@ from typing import IO, TYPE_CHECKING
 from obstore.exceptions import BaseError
 from obstore.store import S3Store
 
+from backup.offsite.proxy import proxy_for
 from backup.problems import SnapshotError
 from backup.settings import Settings
 from backup.snapshots import Snapshot
@@ -181,7 +182,12 @@ class Bucket:
             yield
         except (BaseError, FileNotFoundError) as error:
             reason, detail = _explain(str(error))
-            raise OffsiteError(reason, f"{self.url} at {self._endpoint}: {detail}") from error
+            place = f"{self.url} at {self._endpoint}"
+            if proxy := proxy_for(self._endpoint):
+                place += f", through the proxy {proxy}"
+                if reason is Reason.NO_ANSWER:
+                    detail += ". The proxy may need a NetworkPolicy: see docs/operations.md#behind-a-proxy"
+            raise OffsiteError(reason, f"{place}: {detail}") from error
 
 
 def _explain(error: str) -> tuple[Reason, str]:
