@@ -196,7 +196,8 @@ def test_snapshots_of_a_rehearsal_are_cleaned_up(operator):
     operator.make_up(NEW)
     wait_until_uploaded(NEW)
     operator.run(
-        f"{in_backup} --context {NEW} -- sh -c 'cd /snapshots && tar c epochs.json snapshot-E000002-*' | "
+        f"files=$({in_backup} --context {NEW} -- ls /snapshots | grep ^snapshot-E000002-)\n"
+        f"{in_backup} --context {NEW} -- tar c --directory /snapshots epochs.json $files | "
         f"{in_backup} --context {OLD} -- tar x --touch --directory /snapshots"
     )
     assert increment(OLD, "orders", "old", by=290) == 300
