@@ -50,10 +50,10 @@ _POLL_INTERVAL = 0.05
 _APP = Path(__file__).parents[3] / "app"
 _FORMATS = Path(__file__).parent / "formats"
 
-# All programs get a proxy that does not answer, as if the platform had injected it. Only the bucket is exempt.
+# All programs get a proxy that does not answer, as if the platform had injected it. The bucket's network is exempt.
 _INJECTED_PROXY = {
     **dict.fromkeys(("HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy"), f"http://{_HOST}:3128"),
-    **dict.fromkeys(("NO_PROXY", "no_proxy"), f"localhost,127.0.0.1,.svc,.cluster.local,{_HOST}"),
+    **dict.fromkeys(("NO_PROXY", "no_proxy"), "localhost,127.0.0.1,.svc,.cluster.local,10.98.0.0/24"),
 }
 
 # The folder with etcd's programs, here as in containers.
