@@ -196,11 +196,7 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
     if situation.request is not None and situation.wish is Wish.MEMBER:
         candidates &= {situation.request.member}
     if not candidates:
-        scale_command = f"kubectl scale statefulset etcd --replicas={facts.kubernetes.members_wanted}"
-        return _wait_for_people(
-            situation,
-            f"no member that may begin it has a pod. If the StatefulSet was scaled to 0, run `{scale_command}`",
-        )
+        return _wait_for_people(situation, "no member that may begin it has a pod")
     seed = max(candidates, key=lambda member: (_newest_data(members[member]), -member))
     source = _choose_source(situation, _newest_data(members[seed]))
     if reason := _blocking_reason(situation, source):

@@ -21,12 +21,21 @@ def decide(record: Record, facts: Facts, token: str) -> Decision:
     """Return what to do now. `token` must be random, because it identifies the cluster of a new epoch."""
     decision = _hold_back_older_etcd(_decide(record, facts, token), facts)
     decision = _add_update(_allow_stops(_report_expiry(decision, facts), facts), facts)
+    if facts.kubernetes.is_scaled_to_zero:
+        return replace(decision, message=_scaled_to_zero_message(record, facts), is_urgent=True)
     problems = (
         f"etcd-{member}: {member_facts.problem}"
         for member, member_facts in facts.members.items()
         if member_facts.problem
     )
     return replace(decision, message="; ".join([decision.message, *problems]))
+
+
+def _scaled_to_zero_message(record: Record, facts: Facts) -> str:
+    """Return the only advice that helps. Any other would take the members for lost."""
+    # All members with a volume must start, even if the config has fewer by now.
+    replicas = record.size or facts.kubernetes.members_wanted
+    return f"etcd is scaled to 0. To start it, run `kubectl scale statefulset etcd --replicas={replicas}`"
 
 
 def _hold_back_older_etcd(decision: Decision, facts: Facts) -> Decision:

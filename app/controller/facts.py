@@ -105,6 +105,7 @@ class KubernetesFacts:
     crashing: frozenset[int] = frozenset()  # members whose etcd fails whenever it is started
     rollout: Rollout = Rollout()
     last_failures: Mapping[int, tuple[str, str]] = field(default_factory=dict)  # the reason and the time
+    is_scaled_to_zero: bool = False  # whether the StatefulSet exists, but has no replicas
 
 
 @dataclass(frozen=True)

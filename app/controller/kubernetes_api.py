@@ -120,6 +120,7 @@ class KubernetesApi:
                 and termination.reason in _FAILURE_REASONS
             },
             rollout=_parse_rollout(stateful_set, pods) if stateful_set is not None else Rollout(),
+            is_scaled_to_zero=not is_deleted and replicas == 0,
         )
 
     def act(self, action: KubernetesAction) -> None:

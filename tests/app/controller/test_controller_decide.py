@@ -120,6 +120,13 @@ def test_pods_are_added_first_and_removed_last():
     assert decision.actions == (DeleteClaim(1, "claim-1"), DeleteClaim(2, "claim-2"))
 
 
+def test_scaled_to_zero_advises_only_scaling_up():
+    stopped = replace(KUBERNETES, members_wanted=1, replicas=0, pod_uids={}, is_scaled_to_zero=True)
+    decision = decide_on({}, kubernetes=stopped)
+    assert re.findall("`(.*?)`", decision.message) == ["kubectl scale statefulset etcd --replicas=3"]
+    assert decision.is_urgent
+
+
 def test_statefulset_scaled_to_zero_stays_so():
     assert decide_on(RUNNING, kubernetes=replace(KUBERNETES, replicas=0), quorum=QUORUM).actions == ()
 
