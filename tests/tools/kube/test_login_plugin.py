@@ -34,7 +34,7 @@ def run_with_piped_output(**options):
 
 def test_prompt_is_shown_while_output_is_piped():
     keyboard, terminal = pty.openpty()
-    with open(keyboard, "wb", buffering=0) as keys, open(terminal, "rb") as stdin:
+    with os.fdopen(keyboard, "wb", buffering=0) as keys, os.fdopen(terminal, "rb") as stdin:
         keys.write(b"4711\n")
         done = run_with_piped_output(stdin=stdin)
 
