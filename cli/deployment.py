@@ -28,7 +28,12 @@ class Deployment:
 
     def command(self, *words: str) -> str:
         """Return a `ha-counter` command for this deployment, for people to type."""
-        return shlex.join(["ha-counter", *words, *chain(*self._cluster_flags().items()), "--namespace", self.namespace])
+        return f"{shlex.join(['ha-counter', *words])} {self.flags}"
+
+    @property
+    def flags(self) -> str:
+        """The flags with which `ha-counter` and `kubectl` reach this deployment."""
+        return shlex.join([*chain(*self._cluster_flags().items()), "--namespace", self.namespace])
 
     def kubectl_command(self, *words: str) -> str:
         """Return a `kubectl` command for this cluster, for people to type."""

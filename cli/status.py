@@ -11,6 +11,7 @@ from cli.deployed import cluster_record, replicas, rollouts, totals
 from cli.deployed.losses import format_total
 from cli.deployed.totals import Totals
 from cli.deployment import Deployment
+from ha_counter import scaling
 from ha_counter.bucket import REHEARSAL_NOTICE
 from tools.errors import CommandError
 
@@ -66,6 +67,7 @@ def _describe_backup(backup: dict[str, Any] | None) -> str:
 def print_status(deployment: Deployment, output_format: str = "table") -> int:
     """Print the status. Return the exit code: 0 if there are no problems, else 1."""
     problems = [
+        *_scaling_problems(deployment),
         *rollouts.problems(deployment.kube, deployment.namespace),
         *lost_nodes.problems(deployment),
         *placement.problems(deployment),
@@ -82,6 +84,12 @@ def print_status(deployment: Deployment, output_format: str = "table") -> int:
     status["named_counters"] = stored.named_counters if stored.is_known else None
     print(json.dumps(status) if output_format == "json" else "\n".join(status_lines(status, stored)))
     return 1 if status["troubles"] else 0
+
+
+def _scaling_problems(deployment: Deployment) -> list[str]:
+    with suppress(CommandError):  # the user may lack permission to read StatefulSets
+        return scaling.problems(deployment.kube, deployment.namespace, deployment.flags)
+    return []
 
 
 def _controller_message(deployment: Deployment) -> Iterator[str]:

@@ -1,6 +1,7 @@
 """What the program does if the cluster does not answer, is empty, or keeps pods waiting. Each test runs the program."""
 
 import json
+import re
 import threading
 from contextlib import contextmanager
 
@@ -8,6 +9,7 @@ import pulumi
 import pytest
 import yaml
 
+from cli.status import print_status
 from ha_counter import watcher
 from ha_counter.checks import inspection
 from ha_counter.objects import namespace_object
@@ -129,6 +131,21 @@ def test_replica_that_outlasts_its_grace_is_named(stack, warnings):
     stack.apply()
 
     assert [each for each in warnings if each.startswith(f"The old replica {pod.name} has not ended")]
+
+
+def test_up_and_status_name_command_that_starts_etcd(stack, warnings):
+    stack.kubectl("scale", "deployments,statefulsets", "--all", "--replicas=0")
+    wait_for("no pods", lambda: stack.kubectl("get", "pods", "--output=name") == "")
+    with pytest.raises(CommandError, match="etcd is scaled to 0") as error:
+        print_status(stack.target().deployment)
+
+    stack.apply()
+
+    [warning] = [each for each in warnings if each.startswith("etcd is scaled to 0")]
+    for message in (warning, str(error.value)):
+        stack.kubectl("scale", "statefulset", "etcd", "--replicas=0")
+        stack.shell(re.search("`(kubectl scale .*?)`", message)[1])
+        assert stack.kubectl("get", "statefulset", "etcd", "--output=jsonpath={.spec.replicas}") == "3"
 
 
 def test_user_who_may_not_list_pods_deploys(stack, kubeconfig, warnings, tmp_path):

@@ -9,12 +9,12 @@ from typing import cast
 
 import pulumi
 
-from ha_counter import placement
+from ha_counter import placement, scaling
 from ha_counter.checks.neighbors import describe_foreign_objects
 from ha_counter.checks.prerequisites import check_cluster
 from ha_counter.errors import CommandError
 from ha_counter.kube import Cluster, Object
-from ha_counter.kubeconfig import contexts_of
+from ha_counter.kubeconfig import command_flags, contexts_of
 from ha_counter.objects import namespace_object, record_object
 from ha_counter.ownership import UNKNOWN_OWNER, describe_conflict, find_owner, own_name
 from ha_counter.settings import Settings
@@ -77,6 +77,8 @@ def inspect_cluster(all_settings: Settings) -> Inspection:
         )
         return Inspection({"": NOT_ASKED, "-nfs": NOT_ASKED})
     try:
+        for warning in scaling.problems(cluster, namespace, command_flags(context, namespace)):
+            pulumi.log.warn(warning)
         for warning in check_cluster(cluster, settings):
             pulumi.log.warn(warning)
     except CommandError as error:
