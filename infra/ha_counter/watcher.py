@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from functools import cached_property
 
 import pulumi
+from pulumi_kubernetes.apps import v1 as apps
 
 from ha_counter import rollouts
 from ha_counter.errors import CommandError
@@ -35,7 +36,7 @@ async def watch(
     namespace: str,
     backup: pulumi.Resource | None,
     members: pulumi.Resource,
-    replicas: pulumi.Resource,
+    replicas: apps.Deployment,
 ) -> None:
     """Warn about lasting problems until Pulumi is done with the replicas. Then wait for old ones to end, and warn if
     backup can't use its bucket.
@@ -54,6 +55,9 @@ async def watch(
         for warning in await asyncio.to_thread(watcher.new_warnings, asks_controller):
             pulumi.log.warn(warning)
     await all_deployed
+    # Without a UID, no cluster has created the Deployment: `--target` has skipped it, or this is a test with mocks.
+    if not await replicas.metadata.apply(lambda metadata: metadata and metadata.get("uid")).future():
+        return
     with suppress(CommandError):  # the user may not list pods
         await asyncio.to_thread(watcher.require_replicas)
         for warning in await asyncio.to_thread(watcher.wait_for_old_replicas):

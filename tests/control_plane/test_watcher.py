@@ -1,7 +1,9 @@
 """What the program does if the cluster does not answer, is empty, or keeps pods waiting. Each test runs the program."""
 
 import json
+import os
 import re
+import sys
 import threading
 from contextlib import contextmanager
 
@@ -16,6 +18,7 @@ from ha_counter.objects import namespace_object
 from tests.control_plane.stack import image
 from tests.infra.configs import dev_config
 from tests.infra.program_run import run_program
+from tools.commands import run
 from tools.errors import CommandError
 from tools.kube import rollout
 from tools.waiting import wait_for
@@ -164,6 +167,36 @@ def test_up_fails_if_cluster_lacks_the_counter(new_stack, kubeconfig):
 
     with pytest.raises(CommandError, match=r"state has the counter, but the namespace .*`pulumi up --refresh`"):
         run_unchanged(new_stack, kubeconfig)
+
+
+# A user's own unit test of the component.
+TEST_WITH_MOCKS = """
+import json, sys
+import pulumi
+from ha_counter import HaCounter
+
+class Mocks(pulumi.runtime.Mocks):
+    def new_resource(self, args):
+        return args.name, {**args.inputs, "output": args.inputs.get("input")}
+
+    def call(self, args):
+        return {}
+
+pulumi.runtime.set_mocks(Mocks(), preview=False)
+pulumi.runtime.test(lambda: HaCounter("counter", json.loads(sys.argv[1])).namespace.apply(print))()
+"""
+
+
+def test_unit_test_with_mocks_needs_no_deployment(new_stack, kubeconfig):
+    new_stack.nodes.add("a")
+    args = {"kubeconfig": str(kubeconfig), "namespace": "mocked", "snapshot_volume": "none", "etcd_tls": False}
+    args |= {
+        "image_delivery": "existing",
+        **{f"{name}_image": image(name) for name in ("counter", "etcd", "controller")},
+    }
+    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+
+    assert run([sys.executable, "-c", TEST_WITH_MOCKS, json.dumps(args)], env=environment) == "mocked\n"
 
 
 def run_unchanged(stack, kubeconfig):

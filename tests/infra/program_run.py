@@ -16,6 +16,7 @@ from ops.stack_config import PROJECT, StackConfig
 from tests.ops.engine.small_programs import run_isolated
 
 ROOT = Path(__file__).parents[2]
+DEPLOYMENT = "kubernetes:apps/v1:Deployment"
 IMAGE = "docker:index/image:Image"
 SECRET = "kubernetes:core/v1:Secret"
 SERVICE = "kubernetes:core/v1:Service"
@@ -113,6 +114,8 @@ class _Cluster(ResourceHandler):
                 if self.hooks[hook].on_dry_run:  # other hooks would change nodes
                     self.call_hook(hook, resource, None)
         self.resources.append(replace(resource, inputs=state))
+        if resource.type == DEPLOYMENT and not self.dry_run:
+            return state | {"metadata": {**inputs["metadata"], "uid": resource.name}}
         return state
 
 
