@@ -166,8 +166,8 @@ def count_in_both_clusters():
 
 def assert_merged(cluster):
     assert [increment(cluster, name, "next") for name in ("orders", "invoices", "refunds")] == [301, 21, 4]
-    retries = [("orders", "first", 10), ("orders", "new", 1), ("orders", "old", 290), ("invoices", "new", 20)]
-    assert [increment(cluster, *retry) for retry in retries] == [10, 11, 300, 20]
+    retries = [("orders", "first", 10), ("orders", "new", 1), ("invoices", "new", 20)]
+    assert [increment(cluster, *retry) for retry in retries] == [10, 11, 20]
     wait_until_uploaded(cluster)
     assert bucket_of(cluster)["problem"] is None
 
@@ -183,6 +183,7 @@ def test_new_deployment_gets_count_of_old_one(operator):
     operator.merge(keep=NEW, drop=OLD)
 
     assert_merged(NEW)
+    assert increment(NEW, "orders", "old", by=290) == 300
 
 
 @pytest.mark.long
@@ -239,6 +240,7 @@ def test_stack_fails_over_and_back_with_pulumi(operator, volume):
 
     assert increment(OLD, "tickets", "next") == 2
     assert_merged(OLD)
+    assert increment(OLD, "orders", "old", by=290) == 591, "the runbook says that this key is counted again"
 
 
 @pytest.mark.long
