@@ -209,7 +209,7 @@ def test_restore_names_the_counters_that_go_back(start_cluster, start_backup, mo
     snapshot = backup.take_snapshot("request")
     put_totals(endpoints, dict.fromkeys(customers[-1009:], 3) | {"credit-notes": 351, "added": 5})
     kube, address = FakeDeployment(), f"--endpoints={endpoints[0].host}:{endpoints[0].port}"
-    kube.execute = lambda _namespace, _pod, command: run([*command, address])
+    kube.execute = lambda _namespace, _pod, _container, command: run([*command, address])
     kube.add_pod("etcd", local_port=0)
     kube.add_pod("etcd-backup", serve_backup(backup))
     monkeypatch.setattr("cli.deployment.Kube", lambda *_: kube)
