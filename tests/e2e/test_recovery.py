@@ -188,14 +188,17 @@ def test_new_deployment_gets_count_of_old_one(operator):
 
 @pytest.mark.long
 def test_snapshots_of_a_rehearsal_are_cleaned_up(operator):
-    """NEW stands in for the rehearsal, and its files are copied to production's volume."""
+    """The program refuses a rehearsal on an export, so the test copies a rehearsal's files to production's volume."""
     section, upgrading = "A rehearsal on production's export", ROOT / "docs/upgrading.md"
     export = f"ha-counter export - --context {OLD} --namespace {NAMESPACE} > /dev/null"
     in_backup = f"kubectl exec -i deployment/etcd-backup --namespace {NAMESPACE}"
     operator.make_up(OLD)
     count_before_failover()
-    operator.make_up(NEW)
-    wait_until_uploaded(NEW)
+    config = yaml.safe_load((operator.checkout / f"Pulumi.{STACK}.yaml").read_text())
+    config["config"]["ha-counter:offsiteReadOnly"] = "true"
+    (operator.checkout / "Pulumi.rehearsal.yaml").write_text(yaml.safe_dump(config))
+    operator.run(f"make up STACK=rehearsal CONTEXT={NEW} ENGINE=local")
+    operator.run(f"ha-counter snapshot --context {NEW} --namespace {NAMESPACE}")
     operator.run(
         f"files=$({in_backup} --context {NEW} -- ls /snapshots | grep ^snapshot-E000002-)\n"
         f"{in_backup} --context {NEW} -- tar c --directory /snapshots epochs.json $files | "
