@@ -13,6 +13,7 @@ config:
   context: {type: string, default: ""}
   kubeconfig: {type: string, default: ""}
   namespace: {type: string, default: ha-counter}
+  createNamespace: {type: string, default: "true"}
   spread: {type: string, default: preferred}
   nodeSelector: {type: string, default: ""}
   tolerations: {type: string, default: ""}

@@ -15,12 +15,7 @@ MAX_NODES = 3  # one is enough, as each leads to all replicas; each node that ca
 def answering_address(kube: Kube, namespace: str, port: int | str) -> str | None:
     """Return an address, as in a URL, at which one of the namespace's own pods answers, or None if there is none."""
     print("Looking for an address at which this machine reaches the counter ...", flush=True)
-    nodes = [
-        f"[{address['address']}]" if ":" in address["address"] else address["address"]
-        for node in kube.list("v1", "Node")[:MAX_NODES]
-        for address in node["status"]["addresses"]
-        if address["type"] in ("InternalIP", "ExternalIP")
-    ]
+    nodes = [f"[{address}]" if ":" in address else address for address in _node_addresses(kube, namespace)]
     session = requests.Session()
     session.trust_env = False  # a proxy to the internet can't reach the nodes
 
@@ -35,3 +30,17 @@ def answering_address(kube: Kube, namespace: str, port: int | str) -> str | None
     with suppress(CommandError):
         return wait_for("an address that answers", find_address, TIMEOUT)
     return None
+
+
+def _node_addresses(kube: Kube, namespace: str) -> list[str]:
+    """Return the addresses of a few nodes. An account that may not list nodes gets them from its pods."""
+    nodes = kube.list_if_permitted("v1", "Node")
+    if nodes is None:
+        addresses = {pod["status"].get("hostIP") for pod in kube.list("v1", "Pod", namespace)}
+        return sorted(addresses - {None})[:MAX_NODES]
+    return [
+        address["address"]
+        for node in nodes[:MAX_NODES]
+        for address in node["status"]["addresses"]
+        if address["type"] in ("InternalIP", "ExternalIP")
+    ]

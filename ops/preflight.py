@@ -1,4 +1,4 @@
-"""Checks of `make` before anything is changed: of the config, and of Docker. The program checks the cluster."""
+"""Checks of `make` before anything is changed: of the config, the account and Docker. The program does the rest."""
 
 import re
 import shlex
@@ -6,6 +6,7 @@ import shlex
 import docker
 import pulumi
 
+from ha_counter.checks.permissions import describe_missing_namespace, describe_missing_permission
 from ha_counter.nodes import parse_filter
 from ha_counter.objects import PART_OF_SELECTOR
 from ha_counter.secret_keys import SECRET_KEYS
@@ -33,15 +34,23 @@ def check_config(config: StackConfig) -> None:
         raise CommandError(str(error)) from error
 
 
+def check_permissions(target: Target) -> None:
+    """Raise CommandError if the cluster or the account's permissions don't suit the setting `createNamespace`."""
+    describe_problem = describe_missing_permission if target.config.creates_namespace else describe_missing_namespace
+    if problem := describe_problem(target.kube, target.namespace):
+        raise CommandError(problem)
+
+
 def check_nodes_answer(config: StackConfig, kube: Kube) -> None:
     """Raise CommandError if a node with the deployment's pods does not answer, because it can't stop them.
 
     Kubernetes notices the loss of a node only after 50 seconds.
     """
-    lost_nodes = {node["metadata"]["name"] for node in kube.list("v1", "Node") if not is_ready(node)}
+    nodes = kube.list_if_permitted("v1", "Node") or []
+    lost_nodes = {node["metadata"]["name"] for node in nodes if not is_ready(node)}
     stuck_pods = [
         f"{pod['metadata']['name']} on {pod['spec']['nodeName']}"
-        for namespace in retained.namespaces(kube, config["namespace"])
+        for namespace in retained.namespaces(kube, config)
         for pod in kube.list("v1", "Pod", namespace, PART_OF_SELECTOR)
         if pod["spec"].get("nodeName") in lost_nodes
     ]
@@ -59,7 +68,8 @@ def check_builder(target: Target) -> None:
     config = target.config
     if config["imageDelivery"] == "existing":
         return
-    nodes = parse_filter(config["nodeSelector"], config["tolerations"]).usable(target.kube.list("v1", "Node"))
+    all_nodes = target.kube.list_if_permitted("v1", "Node") or []
+    nodes = parse_filter(config["nodeSelector"], config["tolerations"]).usable(all_nodes)
     platforms = {config["platform"] or f"linux/{node['status']['nodeInfo']['architecture']}" for node in nodes}
     # With several, the program asks for the setting `platform`.
     require_builder(platforms.pop() if len(platforms) == 1 else config["platform"] or None)

@@ -5,6 +5,7 @@ import json
 from ha_counter.objects import is_part_of_counter, namespace_object, record_object, volume_claims
 from ha_counter.ownership import find_owner
 from local.layout import Layout
+from ops.stack_config import StackConfig
 from tools import files
 from tools.kube.kube import Kube, Object, describe
 
@@ -15,13 +16,16 @@ FIELD_MANAGER_PREFIX = "ha-counter"
 DEFAULT_OBJECTS = {("ConfigMap", "kube-root-ca.crt"), ("ServiceAccount", "default")}
 
 
-def namespaces(kube: Kube, namespace: str) -> list[str]:
+def namespaces(kube: Kube, config: StackConfig) -> list[str]:
     """Return a deployment's namespaces, in the order of their deletion.
 
     The second one, for the NFS server, is included only if a deployment wrote to it or has a volume there, and if
     neither a record nor members' volumes are there. A namespace with these is the first one of another deployment,
     whose name also ends in `-nfs`.
     """
+    namespace = config["namespace"]
+    if not config.creates_namespace:
+        return [namespace]
     nfs_namespace = f"{namespace}-nfs"
     has_our_fields = any(manager.startswith(FIELD_MANAGER_PREFIX) for manager in _field_managers(kube, nfs_namespace))
     is_ours = (

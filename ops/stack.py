@@ -223,12 +223,11 @@ def _destroy_deployment(arguments: argparse.Namespace, target: Target) -> None:
     reject_foreign_objects(target)
     require_ownership(target, engine)
     preflight.check_nodes_answer(target.config, kube)
-    # By namespace: the field managers of others that created or changed it.
-    managers = {each: retained.other_field_managers(kube, each) for each in retained.namespaces(kube, target.namespace)}
+    reasons_to_keep = {each: _reason_to_keep(target, each) for each in retained.namespaces(kube, target.config)}
     parts = []
-    for namespace, others in managers.items():
-        foreign = [] if others else retained.other_objects(kube, namespace)
-        parts.append(f"the volumes in the namespace {namespace}" if others else f"the namespace {namespace}")
+    for namespace, reason in reasons_to_keep.items():
+        foreign = [] if reason else retained.other_objects(kube, namespace)
+        parts.append(f"the volumes in the namespace {namespace}" if reason else f"the namespace {namespace}")
         parts += [f"what else is there ({', '.join(foreign)})"] if foreign else []
     _confirm_deletion(
         f"This deletes stack {arguments.stack} from context {context}: {' and '.join(parts)}, and so the count and its "
@@ -239,13 +238,21 @@ def _destroy_deployment(arguments: argparse.Namespace, target: Target) -> None:
     )
     engine.down()
     engine.delete_state()
-    for namespace, others in managers.items():
-        for item in retained.retained_objects(kube, namespace) if others else [namespace_object(namespace)]:
+    for namespace, reason in reasons_to_keep.items():
+        for item in retained.retained_objects(kube, namespace) if reason else [namespace_object(namespace)]:
             delete_and_wait(kube, item)
-        if others:
-            print(f"The namespace {namespace} stays, without the volumes: {', '.join(others)} made it or wrote to it.")
+        if reason:
+            print(f"The namespace {namespace} stays, without the volumes: {reason}.")
     if context.startswith(kind.KIND_PREFIX):
         print(f"To delete the cluster, too:\n  kind delete cluster --name {context.removeprefix(kind.KIND_PREFIX)}")
+
+
+def _reason_to_keep(target: Target, namespace: str) -> str:
+    """Return why `make destroy` must not delete a namespace, or "" if it may."""
+    if not target.config.creates_namespace:
+        return "createNamespace is false"
+    others = retained.other_field_managers(target.kube, namespace)
+    return f"{', '.join(others)} made it or wrote to it" if others else ""
 
 
 def output(arguments: argparse.Namespace) -> None:
@@ -266,10 +273,11 @@ def _check_config(arguments: argparse.Namespace) -> None:
 
 
 def _checked_target(target: Target) -> Target:
-    """Return the target to deploy to. Raises CommandError if others use the names of its objects.
+    """Return the target to deploy to. Raises CommandError if permissions are missing, or others use our names.
 
     If the members were created without TLS, they continue without it.
     """
+    preflight.check_permissions(target)
     reject_foreign_objects(target)
     # A previous version created members without TLS, and their URLs can't change.
     members = target.kube.get(members_config(target.namespace))

@@ -66,6 +66,10 @@ class StackConfig:
     def has_tls(self) -> bool:
         return self["etcdTls"] == "true"
 
+    @property
+    def creates_namespace(self) -> bool:
+        return self["createNamespace"] != "false"
+
     def locked(self) -> AbstractContextManager[None]:
         """Lock the stack, so that one run at a time changes it.
 

@@ -31,6 +31,7 @@ class HaCounterArgs(TypedDict, total=False):
     context: Input[str]
     kubeconfig: Input[str]
     namespace: Required[Input[str]]
+    create_namespace: bool
     spread: Input[str]
     node_selector: Input[str]
     tolerations: Input[str]

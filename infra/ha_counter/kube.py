@@ -4,6 +4,7 @@ The program needs one, because Pulumi's provider lists nothing, and fails if an 
 """
 
 import json
+from collections.abc import Sequence
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any
@@ -70,6 +71,21 @@ class Cluster:
         path = self._collection(api_version, kind, namespace) + query
         items = self.request("GET", path, f"{kind}: can't be listed")["items"]
         return [{"apiVersion": api_version, "kind": kind, **item} for item in items or ()]
+
+    def list_if_permitted(self, api_version: str, kind: str) -> Sequence[Object] | None:
+        """Return the objects of a cluster-scoped kind, or None if the account may not list them."""
+        try:
+            return self.list(api_version, kind)
+        except RefusedError as error:
+            if error.status == HTTPStatus.FORBIDDEN:
+                return None
+            raise
+
+    def can_i(self, **attributes: str) -> bool:
+        """Return whether the account may make a request with these attributes, as `kubectl auth can-i` does."""
+        path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
+        review = self.request("POST", path, "The account's permissions", {"spec": {"resourceAttributes": attributes}})
+        return bool(review["status"]["allowed"])
 
     def patch(self, item: Object, changes: Object, manager: str) -> None:
         """Change some fields of the live object. None removes a field (a JSON merge patch, RFC 7386)."""

@@ -36,6 +36,7 @@ class Settings(TypedDict):
     context: str
     kubeconfig: str
     namespace: str
+    create_namespace: bool
     spread: str
     node_selector: str
     tolerations: str
@@ -149,6 +150,7 @@ def _parse(given: Mapping[str, object], required: Sequence[str]) -> Settings:
         *_ignored(valid),
         *_bucket_without_backup(valid, required),
         *_rehearsal_on_export(valid),
+        *_nfs_without_namespace(valid),
         *_too_large(valid),
         *_unschedulable(valid),
     ]:
@@ -268,6 +270,14 @@ def _rehearsal_on_export(texts: Mapping[str, str]) -> Iterator[str]:
         )
 
 
+def _nfs_without_namespace(texts: Mapping[str, str]) -> Iterator[str]:
+    if texts.get("createNamespace") == "false" and (volume := texts.get("snapshotVolume")) in ("server", "export"):
+        yield (
+            f"snapshotVolume is {volume!r}: it must be claim or none, since createNamespace is 'false', and NFS needs "
+            "a PersistentVolume, which is cluster-scoped"
+        )
+
+
 def _ignored(texts: Mapping[str, str]) -> Iterator[str]:
     """Yield a problem for each value that would be ignored because of another setting."""
     for key, text in texts.items():
@@ -297,6 +307,7 @@ _KEYS = {*map(config_key, Settings.__annotations__)}
 
 # The settings that can't be Outputs.
 _STRUCTURAL = (
+    "createNamespace",
     "monitoring",
     "imageDelivery",
     "snapshotVolume",
@@ -433,6 +444,7 @@ _RULES = {
     ),
     # Four characters shorter than Kubernetes allows: the NFS server's namespace is called the same plus "-nfs".
     "namespace": _text("up to 59 of a-z, 0-9 and inner hyphens", rf"(?=.{{1,59}}$){_LABEL}"),
+    "createNamespace": _one_of("true", "false"),
     "spread": _one_of("preferred", "required", "zones"),
     "nodeSelector": _parsed_by(
         parse_labels, 'labels like "pool=db,disk=ssd", each with one value, or "" for all nodes'

@@ -41,9 +41,13 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
     after_check = pulumi.ResourceOptions(parent=parent, provider=cluster, depends_on=[cluster])
 
     existing = inspection.namespaces.apply(lambda namespaces: namespaces.get(""))
-    namespace = make_namespace("namespace", settings["namespace"], "restricted", existing, retained)
-    namespace_name = namespace.metadata.name
-    images = Images(settings, namespace.metadata.uid, after_check)
+    if settings["create_namespace"]:
+        namespace = make_namespace("namespace", settings["namespace"], "restricted", existing, retained)
+        namespace_name, namespace_uid = namespace.metadata.name, namespace.metadata.uid
+    else:
+        namespace_name = context.apply(lambda _: settings["namespace"])
+        namespace_uid = existing.apply(lambda metadata: (metadata or {}).get("uid", ""))
+    images = Images(settings, namespace_uid, after_check)
     shared = SharedArgs(
         settings=settings,
         namespace=namespace_name,

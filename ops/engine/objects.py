@@ -53,9 +53,11 @@ def owned_objects(kube: Kube, stack: str, namespace: str) -> list[Object]:
 
     Objects in other namespaces are left out: they may belong to another person's stack of the same name.
     """
+    # An account with only one namespace may list nothing across the cluster.
+    scope = None if kube.can_i(verb="list", resource="persistentvolumes") else namespace
     live_objects = [
         item
-        for item in kube.list_all(selector=f"{STACK_LABEL}={stack}")
+        for item in kube.list_all(scope, f"{STACK_LABEL}={stack}")
         # Controllers copy labels to the objects that they create, like a Service's to its Endpoints, and delete these.
         if any(entry["manager"] == FIELD_MANAGER for entry in item["metadata"].get("managedFields", []))
         and RETAINED_LABEL not in item["metadata"]["labels"]

@@ -1,21 +1,31 @@
 """Kubernetes' control plane, with a new deployment of the program for each test."""
 
 import itertools
+import shutil
+import sys
 
 import pytest
+import yaml
 from kubernetes import client, config
 from kubernetes.config import new_client_from_config
 
+from cli.deployed import backup, cluster_record, replicas
 from controller.kubernetes_api import KubernetesApi
 from local.cluster import binaries
+from ops import stack as commands
+from ops import stack_config
+from ops.engine.builtin_engine import BuiltinEngine
 from tests.control_plane import control_plane
 from tests.control_plane.members import Members
 from tests.control_plane.nodes import Nodes
 from tests.control_plane.stack import Stack
+from tests.docs.pages import ROOT
+from tests.ops.engine.small_programs import run_isolated
 from tests.quick_runs import quick_runs  # noqa: F401
 from tests.time_limit import skip_after
 from tools import conda_forge, etcd_programs
-from tools.errors import safe_print
+from tools.errors import CommandError, safe_print
+from tools.kube import rollout
 from tools.waiting import wait_for
 
 # A namespace can't be emptied within a test's time, so each stack has another one, and another port on all nodes.
@@ -72,6 +82,37 @@ def new_stack(programs, kubeconfig, nodes, tmp_path, monkeypatch):
     with stack.kubelets.running():
         yield stack
     stack.remove()
+
+
+@pytest.fixture
+def make(new_stack, tmp_path, monkeypatch, capsys):
+    """Return a function that runs a command for the stack `b` or `c`, and returns its error, or "" if it succeeds.
+
+    It waits for no pod, and asks none. The command `program` runs the program without the checks of `make`.
+    """
+    new_stack.nodes.add("a")
+    shutil.copy(ROOT / "Pulumi.yaml", tmp_path)
+    (tmp_path / "infra").symlink_to(ROOT / "infra")
+    settings = {**new_stack.target().config.overrides, "etcdTls": "false"}
+    monkeypatch.setattr(stack_config, "PROJECT_FOLDER", tmp_path)
+    waits = [(rollout, "wait"), (cluster_record, "wait_until_healthy"), (commands, "print_welcome")]
+    calls = [(backup, "take_last_snapshot"), (replicas, "count"), (replicas, "may_hold_newest_count")]
+    for module, name in [*waits, *calls, (replicas, "wait_until_counting")]:
+        monkeypatch.setattr(module, name, lambda *_: None)
+
+    def make(command, stack, **changes):
+        (tmp_path / f"Pulumi.{stack}.yaml").write_text(yaml.safe_dump({"config": settings | changes}))
+        if command == "program":
+            try:
+                return run_isolated(BuiltinEngine(stack_config.load(stack, {})).up) or ""
+            except CommandError as error:
+                return str(error)
+        options = [f"--stack={stack}", f"--context={control_plane.CONTEXT}", "--engine=local"]
+        monkeypatch.setattr(sys, "argv", ["stack", command, *options, *(["--yes"] if command != "up" else [])])
+        capsys.readouterr()
+        return capsys.readouterr().err if run_isolated(commands.main) else ""
+
+    return make
 
 
 @pytest.fixture

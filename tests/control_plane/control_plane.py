@@ -18,6 +18,7 @@ CONTEXT = "control-plane"
 
 # The controllers that make, replace and delete pods, and what these need. That of StatefulSets is added later.
 _CONTROLLERS = (
+    "clusterrole-aggregation-controller",  # fills the ClusterRole `admin`
     "deployment-controller",
     "disruption-controller",
     "garbage-collector-controller",

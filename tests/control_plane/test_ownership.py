@@ -1,54 +1,13 @@
 """A namespace that a stack shares with another one, or with a team. It changes nothing that belongs to these."""
 
 import re
-import shutil
-import sys
 
 import pytest
-import yaml
 
-from cli.deployed import backup, cluster_record, replicas
-from ops import stack as commands
-from ops import stack_config
-from ops.engine.builtin_engine import BuiltinEngine
 from tests.control_plane.control_plane import CONTEXT
 from tests.docs.pages import ROOT, RUNBOOK, script, steps
-from tests.ops.engine.small_programs import run_isolated
-from tools.errors import CommandError
-from tools.kube import rollout
 
 OWNER = "ha-counter/owner"
-
-
-@pytest.fixture
-def make(new_stack, tmp_path, monkeypatch, capsys):
-    """Return a function that runs a command for the stack `b` or `c`, and returns its error, or "" if it succeeds.
-
-    It waits for no pod, and asks none. The command `program` runs the program without the checks of `make`.
-    """
-    new_stack.nodes.add("a")
-    shutil.copy(ROOT / "Pulumi.yaml", tmp_path)
-    (tmp_path / "infra").symlink_to(ROOT / "infra")
-    settings = {**new_stack.target().config.overrides, "etcdTls": "false"}
-    monkeypatch.setattr(stack_config, "PROJECT_FOLDER", tmp_path)
-    waits = [(rollout, "wait"), (cluster_record, "wait_until_healthy"), (commands, "print_welcome")]
-    calls = [(backup, "take_last_snapshot"), (replicas, "count"), (replicas, "may_hold_newest_count")]
-    for module, name in [*waits, *calls, (replicas, "wait_until_counting")]:
-        monkeypatch.setattr(module, name, lambda *_: None)
-
-    def make(command, stack, **changes):
-        (tmp_path / f"Pulumi.{stack}.yaml").write_text(yaml.safe_dump({"config": settings | changes}))
-        if command == "program":
-            try:
-                return run_isolated(BuiltinEngine(stack_config.load(stack, {})).up) or ""
-            except CommandError as error:
-                return str(error)
-        options = [f"--stack={stack}", f"--context={CONTEXT}", "--engine=local"]
-        monkeypatch.setattr(sys, "argv", ["stack", command, *options, *(["--yes"] if command != "up" else [])])
-        capsys.readouterr()
-        return capsys.readouterr().err if run_isolated(commands.main) else ""
-
-    return make
 
 
 def objects(stack):

@@ -30,6 +30,7 @@ _CHANGES: Mapping[str, Mapping[str, str]] = {
     "snapshots-export": {"snapshotVolume": "export", "snapshotExport": "nas.example.com:/a/b"},
     "snapshots-claim": {"snapshotVolume": "claim"},
     "snapshots-claim-mine": {"snapshotVolume": "claim", "snapshotClaim": "mine"},
+    "one-namespace": {"createNamespace": "false", "snapshotVolume": "claim"},
     "snapshots-none": {"snapshotVolume": "none"},
     "offsite": {
         "offsiteUrl": "s3://numbers/prod",

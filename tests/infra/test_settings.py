@@ -80,6 +80,11 @@ def test_output_is_rejected_where_it_would_decide_which_resources_exist():
             ["platform is 'linux/amd64': it must be 'linux/arm64'"],
         ),
         ({"snapshot_volume": "export"}, ["snapshotExport is not set"]),
+        ({"create_namespace": False}, ["snapshotVolume is 'server': it must be claim or none, since createNamespace"]),
+        (
+            {"create_namespace": False, "snapshot_volume": "export", "snapshot_export": "nas:/a"},
+            ["snapshotVolume is 'export': it must be claim or none, since createNamespace"],
+        ),
         ({"snapshot_claim": "mine"}, ["snapshotClaim is 'mine': it must be empty, since snapshotVolume is 'server'"]),
         (
             {"etcd_cpu_request": "1500m", "nfs_memory_limit": "96Mi", "backup_memory_limit": "96Mi"},

@@ -105,6 +105,12 @@ def test_volume_is_named_after_namespace_or_export(overrides, name):
     assert volume["spec"]["claimRef"]["name"] == claim["metadata"]["name"] == name
 
 
+def test_one_namespace_gets_no_cluster_scoped_manifest():
+    items = objects(createNamespace="false", snapshotVolume="claim", monitoring="operator")
+
+    assert {item["metadata"].get("namespace") for item in items} == {"ha-counter"}
+
+
 @pytest.mark.parametrize("namespace", ["1234e56", "089", "0o17", "y"])
 def test_text_that_kubectl_would_misread_is_quoted(namespace):
     assert f"namespace: '{namespace}'" in rendered("dev", {"namespace": namespace})

@@ -45,6 +45,9 @@ class InMemoryKube(Kube):
     def kinds(self, api_version: str) -> dict[str, Object]:
         return {}
 
+    def can_i(self, **_attributes: str) -> bool:
+        return True
+
     def get(self, wanted: Object) -> Object | None:
         with self._lock:
             return copy.deepcopy(self._objects.get(describe(wanted)))

@@ -3,7 +3,7 @@
 import shlex
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import cast
 
@@ -11,6 +11,7 @@ import pulumi
 
 from ha_counter import placement, scaling
 from ha_counter.checks.neighbors import describe_foreign_objects
+from ha_counter.checks.permissions import describe_missing_namespace, describe_missing_permission
 from ha_counter.checks.prerequisites import check_cluster
 from ha_counter.errors import CommandError
 from ha_counter.kube import Cluster, Object
@@ -31,7 +32,7 @@ NOT_ASKED: Object = {"notAsked": True}
 _INSPECTED = (
     *("context", "kubeconfig", "namespace", "spread", "node_selector", "tolerations", "priority_class_name"),
     *("node_networks", "image_delivery", "platform", "etcd_members", "etcd_storage_class", "snapshot_volume"),
-    *("snapshot_storage_class", "snapshot_claim"),
+    *("snapshot_storage_class", "snapshot_claim", "create_namespace"),
 )
 
 
@@ -66,8 +67,10 @@ def inspect_cluster(all_settings: Settings) -> Inspection:
         return Inspection()  # `make render` has no cluster
     if context and context not in contexts:
         return Inspection(problems_of_new_stack=(f"context is {context!r}: the kubeconfig has {', '.join(contexts)}",))
+    permission_problems: tuple[str, ...] = ()
     try:
         cluster = Cluster(context, settings["kubeconfig"])
+        permission_problems = _check_permissions(cluster, settings)
         inspection = _inspect_namespaces(cluster, settings)
     except CommandError as error:
         pulumi.log.warn(
@@ -75,7 +78,7 @@ def inspect_cluster(all_settings: Settings) -> Inspection:
             f"it. So nothing is checked, and the namespace's labels stay as they are. A new one gets no Pod Security "
             f"labels. ({error})"
         )
-        return Inspection({"": NOT_ASKED, "-nfs": NOT_ASKED})
+        return Inspection({"": NOT_ASKED, "-nfs": NOT_ASKED}, problems_of_new_stack=permission_problems)
     try:
         for warning in scaling.problems(cluster, namespace, command_flags(context, namespace)):
             pulumi.log.warn(warning)
@@ -83,7 +86,7 @@ def inspect_cluster(all_settings: Settings) -> Inspection:
             pulumi.log.warn(warning)
     except CommandError as error:
         pulumi.log.warn(f"Context {context!r} can't be asked whether its nodes and storage are suitable. ({error})")
-    return inspection
+    return replace(inspection, problems_of_new_stack=(*permission_problems, *inspection.problems_of_new_stack))
 
 
 def warn_about_placement(settings: Settings) -> None:
@@ -93,6 +96,18 @@ def warn_about_placement(settings: Settings) -> None:
         move_command = partial(placement.move_command, context, namespace)
         for problem in placement.problems(Cluster(context, kubeconfig), namespace, move_command):
             pulumi.log.warn(problem)
+
+
+def _check_permissions(cluster: Cluster, settings: Settings) -> tuple[str, ...]:
+    """Return the problems that stop a new stack. Raises pulumi.RunError if a namespace that must exist is missing."""
+    if not settings["create_namespace"]:
+        if problem := describe_missing_namespace(cluster, settings["namespace"]):
+            raise pulumi.RunError(problem)
+    elif problem := describe_missing_permission(cluster, settings["namespace"]):
+        # A live stack gets only this warning, because neither its preview nor most updates change the namespace.
+        pulumi.log.warn(problem)
+        return (problem,)
+    return ()
 
 
 def _inspect_namespaces(cluster: Cluster, settings: Settings) -> Inspection:

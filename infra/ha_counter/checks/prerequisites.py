@@ -1,7 +1,7 @@
 """Checks for problems that a cluster would report late or never. By then, the stack would have fixed some settings."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import pulumi
 
@@ -37,14 +37,22 @@ def check_cluster(cluster: Cluster, settings: Settings) -> list[str]:
 
     Raises pulumi.RunError with all problems that do, and what to do about each.
     """
-    all_nodes = cluster.list("v1", "Node")
-    nodes = scheduling.node_filter(settings).usable(all_nodes)
-    drivers = {driver["metadata"]["name"] for driver in cluster.list("storage.k8s.io/v1", "CSIDriver")}
-    scheduling_problems, scheduling_warnings = scheduling.check(cluster, settings, all_nodes)
+    # For an account with only one namespace, it is normal that these lists are forbidden. Their checks are skipped.
+    list_all = cluster.list if settings["create_namespace"] else cluster.list_if_permitted
+    all_nodes = list_all("v1", "Node")
+    storage_classes = list_all("storage.k8s.io/v1", "StorageClass")
+    csi_drivers = list_all("storage.k8s.io/v1", "CSIDriver")
+    priority_classes = list_all("scheduling.k8s.io/v1", "PriorityClass") if settings["priority_class_name"] else None
+
+    nodes = scheduling.node_filter(settings).usable(all_nodes or [])
+    drivers = {*_CSI_DRIVERS.values()} if csi_drivers is None else {each["metadata"]["name"] for each in csi_drivers}
+    scheduling_problems, scheduling_warnings = (
+        ([], []) if all_nodes is None else scheduling.check(cluster, settings, all_nodes)
+    )
     if problems := [
-        *_storage_problems(settings, cluster, drivers),
+        *(() if storage_classes is None else _storage_problems(settings, cluster, storage_classes, drivers)),
         *_nfs_problems(settings, nodes, drivers),
-        *_priority_problems(settings, cluster),
+        *(() if priority_classes is None else _priority_problems(settings, priority_classes)),
         *_delivery_problems(settings),
         *_member_problems(settings, cluster),
         *scheduling_problems,
@@ -58,7 +66,9 @@ def check_cluster(cluster: Cluster, settings: Settings) -> list[str]:
     ]
 
 
-def _storage_problems(settings: Settings, cluster: Cluster, drivers: set[str]) -> Iterator[str]:
+def _storage_problems(
+    settings: Settings, cluster: Cluster, storage_classes: Sequence[Object], drivers: set[str]
+) -> Iterator[str]:
     """Yield a problem for each missing StorageClass of a volume that does not exist yet.
 
     Volumes would wait for it forever, and a stack does not allow another class once it is deployed.
@@ -66,7 +76,7 @@ def _storage_problems(settings: Settings, cluster: Cluster, drivers: set[str]) -
     class_names = dict(_needed_classes(settings, cluster))
     classes = {
         item["metadata"]["name"]: item["metadata"]
-        for item in cluster.list("storage.k8s.io/v1", "StorageClass")
+        for item in storage_classes
         if _CSI_DRIVERS.get(item["provisioner"], item["provisioner"]) not in {*_CSI_DRIVERS.values()} - drivers
     }
     if class_names and not classes:
@@ -122,12 +132,11 @@ def _mounts_nfs(settings: Settings) -> bool:
     return settings["snapshot_volume"] in ("server", "export")
 
 
-def _priority_problems(settings: Settings, cluster: Cluster) -> Iterator[str]:
+def _priority_problems(settings: Settings, priority_classes: Sequence[Object]) -> Iterator[str]:
     """Yield a problem if the PriorityClass is missing. An update would delete pods whose successors are rejected."""
-    if name := settings["priority_class_name"]:
-        names = sorted(each["metadata"]["name"] for each in cluster.list("scheduling.k8s.io/v1", "PriorityClass"))
-        if name not in names:
-            yield f"priority: there is no PriorityClass {name!r}; create it, or set priorityClassName to one of {names}"
+    name, names = settings["priority_class_name"], sorted(each["metadata"]["name"] for each in priority_classes)
+    if name not in names:
+        yield f"priority: there is no PriorityClass {name!r}; create it, or set priorityClassName to one of {names}"
 
 
 def _delivery_problems(settings: Settings) -> Iterator[str]:

@@ -1,0 +1,116 @@
+"""`createNamespace`, and an account that has the ClusterRole `admin` in one namespace and nothing else."""
+
+import re
+
+import pulumi
+import pytest
+import yaml
+
+from ha_counter.objects import namespace_object
+from tests.control_plane.control_plane import CONTEXT
+from tests.docs.pages import ROOT
+from tools.kube.kube import Kube
+from tools.waiting import wait_for
+
+ONE_NAMESPACE = {"createNamespace": "false", "snapshotVolume": "claim"}
+
+
+@pytest.fixture
+def team(new_stack, kubeconfig, tmp_path):
+    """Create the namespace and the team's account, as an administrator does. Return the setting with its kubeconfig."""
+    new_stack.kubectl("create", "namespace", new_stack.namespace)
+    new_stack.kubectl("create", "rolebinding", "team", "--clusterrole=admin", "--user=team")
+    content = yaml.safe_load(kubeconfig.read_text())
+    content["users"][0]["user"]["as"] = "team"
+    file = tmp_path / "team.kubeconfig"
+    file.write_text(yaml.safe_dump(content))
+    kube = Kube(CONTEXT, file)
+    wait_for("the role is filled", lambda: kube.can_i(verb="create", resource="secrets", namespace=new_stack.namespace))
+    return {"kubeconfig": str(file)}
+
+
+@pytest.fixture
+def warnings(monkeypatch):
+    warnings = []
+    monkeypatch.setattr(pulumi.log, "warn", lambda text, *_: warnings.append(text))
+    return warnings
+
+
+def our_objects(stack):
+    return [*stack.kube.list_all(stack.namespace, "app.kubernetes.io/part-of=ha-counter")]
+
+
+def claims(stack):
+    return {each["metadata"]["uid"] for each in stack.kube.list("v1", "PersistentVolumeClaim", stack.namespace)}
+
+
+def wait_for_claims(stack):
+    wait_for("the members and backup have claims", lambda: len(claims(stack)) == 4)
+    return claims(stack)
+
+
+def test_team_deploys_and_destroys_without_warnings(make, new_stack, team, warnings):
+    namespace = new_stack.kube.get(namespace_object(new_stack.namespace))
+    settings = team | ONE_NAMESPACE | {"priorityClassName": "system-cluster-critical"}
+
+    assert make("up", "b", **settings) == ""
+    first_claims = wait_for_claims(new_stack)
+    assert make("down", "b", **settings) == ""
+    assert {each["kind"] for each in our_objects(new_stack)} == {"ConfigMap", "PersistentVolumeClaim"}
+    assert make("up", "b", **settings) == ""
+    assert claims(new_stack) == first_claims
+    assert make("destroy", "b", **settings) == ""
+
+    assert (our_objects(new_stack), claims(new_stack), warnings) == ([], set(), [])
+    assert new_stack.kube.get(namespace_object(new_stack.namespace)) == namespace
+
+
+def test_documented_command_deletes_the_count(make, new_stack, team):
+    page = (ROOT / "docs/operations.md").read_text()
+    [command] = re.findall(r"(?m)^\$ (kubectl delete configmap/etcd-cluster .*)", page)
+    assert make("up", "b", **team, **ONE_NAMESPACE) == ""
+    wait_for_claims(new_stack)
+    assert make("down", "b", **team, **ONE_NAMESPACE) == ""
+
+    new_stack.shell(f"{command.replace('NAMESPACE', new_stack.namespace)} --as team")
+
+    assert (our_objects(new_stack), claims(new_stack)) == ([], set())
+
+
+@pytest.mark.parametrize(
+    ("command", "changes"),
+    [("up", {}), ("up", {"namespace": "ha-counter"}), ("program", {}), ("program", {"snapshotVolume": "claim"})],
+)
+def test_default_tells_the_team_about_the_setting(make, new_stack, team, command, changes):
+    assert "`createNamespace` to false" in make(command, "b", **team, **changes)
+
+    assert our_objects(new_stack) == []
+    assert make("up", "b", **team, **ONE_NAMESPACE) == ""  # the stack has remembered no setting of the refused run
+
+
+@pytest.mark.parametrize("command", ["up", "program"])
+def test_missing_namespace_is_named(make, team, command):
+    settings = ONE_NAMESPACE | {"namespace": "mistyped"}
+
+    assert "The namespace mistyped does not exist, so nothing was changed" in make(command, "b", **settings)
+    assert "The namespace mistyped does not exist, or your account may not" in make(command, "b", **settings, **team)
+
+
+@pytest.mark.parametrize("order", [("true", "false", "true", "false"), ("false", "true", "false", "true")])
+def test_switching_keeps_namespace_labels_and_volumes(make, new_stack, order):
+    def state():
+        metadata = new_stack.kube.get(namespace_object(new_stack.namespace))["metadata"]
+        return metadata["uid"], metadata["labels"], metadata.get("deletionTimestamp")
+
+    if order[0] == "false":
+        new_stack.kubectl("create", "namespace", new_stack.namespace)
+        new_stack.kubectl("label", "namespace", new_stack.namespace, "team=shop")
+    states = []
+
+    for choice in order:
+        assert make("up", "b", **ONE_NAMESPACE | {"createNamespace": choice}) == ""
+        states.append((state(), wait_for_claims(new_stack)))
+    assert make("destroy", "b", **ONE_NAMESPACE | {"createNamespace": order[-1]}) == ""
+
+    assert states == [states[0]] * len(order)
+    assert (state(), claims(new_stack)) == (states[0][0], set())
