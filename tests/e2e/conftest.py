@@ -24,7 +24,7 @@ CLUSTER = "ha-counter-test"
 ALWAYS = ("test_walk_through", "test_losses", "test_command", "test_cluster_loss")
 AS_TIME_ALLOWS = (
     *("test_production", "test_up_again", "test_upgrades", "test_recovery", "test_placement", "test_access"),
-    *("test_neighbors", "test_clients", "test_page", "test_manifests"),
+    *("test_neighbors", "test_company_cluster", "test_clients", "test_page", "test_manifests"),
 )
 # After it, the deployment has another authority than this checkout's config names.
 LAST = "test_rotation"

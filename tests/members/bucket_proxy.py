@@ -32,7 +32,9 @@ def without_checksums(_method, headers, _body):
 
 
 @contextmanager
-def bucket_proxy(endpoint: str, refusal: Refusal = lambda *_: None, identity: Identity | None = None) -> Iterator[str]:
+def bucket_proxy(
+    endpoint: str, refusal: Refusal = lambda *_: None, identity: Identity | None = None, address: str = "127.0.0.1"
+) -> Iterator[str]:
     """Run a proxy for the server at `endpoint` during the block, and yield its URL."""
 
     class Handler(BaseHTTPRequestHandler):
@@ -55,13 +57,13 @@ def bucket_proxy(endpoint: str, refusal: Refusal = lambda *_: None, identity: Id
 
         do_GET = do_PUT = do_POST = do_DELETE = forward  # noqa: N815 - http.server's names
 
-    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as proxy:
+    with ThreadingHTTPServer((address, 0), Handler) as proxy:
         if identity is not None:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(identity.certificate, identity.key)
             proxy.socket = context.wrap_socket(proxy.socket, server_side=True)
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
         try:
-            yield f"{'https' if identity else 'http'}://127.0.0.1:{proxy.server_port}"
+            yield f"{'https' if identity else 'http'}://{address}:{proxy.server_port}"
         finally:
             proxy.shutdown()
