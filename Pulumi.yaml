@@ -7,7 +7,7 @@ runtime:
     virtualenv: .venv # relative to this file, whatever `main` says
 main: infra/
 
-# All keys. docs/configuration.md says what they mean, infra/ha_counter/settings.py what they may be. For Pulumi,
+# All keys. docs/configuration.md says what they mean, infra/ha_counter/config/settings.py what they may be. For Pulumi,
 # all but two are strings, and "" stands for "not set", so that the program can report everything that is wrong at once.
 config:
   context: {type: string, default: ""}

@@ -12,7 +12,7 @@ from typing import Any
 
 import requests
 
-from ha_counter.objects import is_part_of_counter, selector_of
+from ha_counter.kube.objects import is_part_of_counter, selector_of
 from local.cluster import binaries
 from local.garage import Garage
 from local.layout import DEFAULT_SIZE, Layout, find_or_create

@@ -9,9 +9,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from cli.deployment import Deployment
-from ha_counter.nodes import Node, NodeFilter
-from ha_counter.objects import PART_OF_SELECTOR
-from ha_counter.volumes import volume_of
+from ha_counter.checks.volume_access import volume_of
+from ha_counter.config.node_filter import Node, NodeFilter
+from ha_counter.kube.objects import PART_OF_SELECTOR
 from tools.errors import CommandError
 from tools.kube.kube import Kube, Object, is_ready
 

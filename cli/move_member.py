@@ -7,9 +7,9 @@ from cli.deployed import cluster_record
 from cli.deployment import Deployment
 from cli.placement import print_warning
 from controller.decision import Rule
-from ha_counter import placement, rollouts
-from ha_counter.nodes import HOSTNAME, ZONE, Node
-from ha_counter.objects import named, stateful_set
+from ha_counter.checks import placement, rollouts
+from ha_counter.config.node_filter import HOSTNAME, ZONE, Node
+from ha_counter.kube.objects import named, stateful_set
 from tools.confirmation import confirm
 from tools.errors import CommandError
 from tools.kube.kube import is_ready

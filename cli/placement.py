@@ -4,7 +4,7 @@ import sys
 from contextlib import suppress
 
 from cli.deployment import Deployment
-from ha_counter import placement
+from ha_counter.checks import placement
 from tools.errors import CommandError
 
 

@@ -11,8 +11,8 @@ from cli.deployed import cluster_record, replicas, rollouts, totals
 from cli.deployed.losses import format_total
 from cli.deployed.totals import Totals
 from cli.deployment import Deployment
-from ha_counter import scaling
-from ha_counter.bucket import REHEARSAL_NOTICE
+from ha_counter.checks import scaling
+from ha_counter.config.bucket import REHEARSAL_NOTICE
 from tools.errors import CommandError
 
 # The named counters whose totals are shown. They share one line.

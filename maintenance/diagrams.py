@@ -10,8 +10,8 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import pulumi
 
-from ha_counter.network_policies import CLIENTS
-from ha_counter.shared import PORTS
+from ha_counter.names import PORTS
+from ha_counter.resources.network_policies import CLIENTS
 from ops import stack_config
 from ops.engine.listing import Listing, list_resources
 from ops.stack_config import PROJECT_FOLDER

@@ -4,7 +4,7 @@ import re
 import shutil
 from pathlib import Path
 
-from ha_counter.kubeconfig import contexts_of
+from ha_counter.kube.kubeconfig import contexts_of
 from ops.stack_config import PROJECT_FOLDER
 from tools import locks
 from tools.commands import run, run_interactive

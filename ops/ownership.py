@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 from ha_counter.checks.neighbors import describe_foreign_objects
-from ha_counter.objects import stateful_set
-from ha_counter.ownership import UNKNOWN_OWNER, describe_conflict, find_owner
+from ha_counter.checks.ownership import UNKNOWN_OWNER, describe_conflict, find_owner
+from ha_counter.kube.objects import stateful_set
 from ops.engine.builtin_engine import BuiltinEngine
 from ops.pulumi_cli import PulumiCli
 from ops.stack_config import PROJECT

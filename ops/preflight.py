@@ -7,10 +7,10 @@ import docker
 import pulumi
 
 from ha_counter.checks.permissions import describe_missing_namespace, describe_missing_permission
-from ha_counter.nodes import parse_filter
-from ha_counter.objects import PART_OF_SELECTOR
-from ha_counter.secret_keys import SECRET_KEYS
-from ha_counter.settings import from_config
+from ha_counter.config.node_filter import parse_filter
+from ha_counter.config.secret_keys import SECRET_KEYS
+from ha_counter.config.settings import from_config
+from ha_counter.kube.objects import PART_OF_SELECTOR
 from local.docker_images import docker_client, require_builder
 from ops import retained
 from ops.stack_config import ENCRYPTED, PROJECT, StackConfig

@@ -2,8 +2,8 @@
 
 import json
 
-from ha_counter.objects import is_part_of_counter, namespace_object, record_object, volume_claims
-from ha_counter.ownership import find_owner
+from ha_counter.checks.ownership import find_owner
+from ha_counter.kube.objects import is_part_of_counter, namespace_object, record_object, volume_claims
 from local.layout import Layout
 from ops.stack_config import StackConfig
 from tools import files

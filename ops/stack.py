@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from backup.commands import describe_bucket
 from cli.deployed import backup, cluster_record, losses, replicas, rollouts
-from ha_counter.objects import members_config, namespace_object, selector_of
+from ha_counter.kube.objects import members_config, namespace_object, selector_of
 from local.cluster import binaries, cluster, control_plane
 from local.layout import Layout, find_layout
 from ops import kind, preflight, retained, stack_config

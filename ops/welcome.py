@@ -1,6 +1,6 @@
 """The end of `make up`: where the counter answers, and a command to try it."""
 
-from ha_counter.clients import EVERYBODY
+from ha_counter.config.clients import EVERYBODY
 from ops.address import answering_address
 from ops.target import Target
 

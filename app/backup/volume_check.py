@@ -1,7 +1,7 @@
 """The check whether backup's volume hangs.
 
 If the disk of an NFS server hangs, all work on the volume waits, without an error (`_MOUNT_OPTIONS` in
-`infra/ha_counter/nfs.py` says why). So the thread that reports this must never use the volume itself.
+`infra/ha_counter/resources/nfs.py` says why). So the thread that reports this must never use the volume itself.
 """
 
 import os

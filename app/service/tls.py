@@ -15,8 +15,8 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-# The roles, as infra/ha_counter/certificates.py writes them into certificates. A member's is "root", because etcd lets
-# the user of that name do everything.
+# The roles, as infra/ha_counter/resources/certificates.py writes them into certificates. A member's is "root", because
+# etcd lets the user of that name do everything.
 MEMBER_ROLE = "root"
 COUNTER_ROLE = "counter"
 CONTROLLER_ROLE = "controller"

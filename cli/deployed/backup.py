@@ -4,7 +4,7 @@ from functools import partial
 
 from backup import commands
 from backup.commands import TIMEOUT, Call
-from ha_counter.objects import stateful_set
+from ha_counter.kube.objects import stateful_set
 from tools.errors import CommandError
 from tools.kube.kube import Kube
 from tools.kube.pod_http import call_workload

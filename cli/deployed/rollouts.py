@@ -2,8 +2,8 @@
 
 from contextlib import suppress
 
-from ha_counter import rollouts
-from ha_counter.objects import PART_OF_SELECTOR
+from ha_counter.checks import rollouts
+from ha_counter.kube.objects import PART_OF_SELECTOR
 from tools.errors import CommandError
 from tools.kube.kube import Kube
 

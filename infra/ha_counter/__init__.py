@@ -4,7 +4,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from ha_counter.args import ClientArgs, HaCounterArgs
+    from ha_counter.config.args import ClientArgs, HaCounterArgs
     from ha_counter.system import HaCounter
 
 __all__ = ["ClientArgs", "HaCounter", "HaCounterArgs"]

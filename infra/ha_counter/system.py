@@ -5,24 +5,26 @@ from weakref import WeakSet
 
 import pulumi
 
-from ha_counter.args import HaCounterArgs
-from ha_counter.backup import Backup, make_claim
-from ha_counter.certificates import Certificates
 from ha_counter.checks.inspection import inspect_cluster, warn_about_placement
-from ha_counter.cluster import make_namespace, make_provider, verified_context
-from ha_counter.controller import Controller
-from ha_counter.counter import Counter
-from ha_counter.endpoints import Endpoints
-from ha_counter.etcd import EtcdCluster
-from ha_counter.exposure import warn_about_exposure
-from ha_counter.images import Images, make_pull_secrets
-from ha_counter.monitoring import Monitoring
-from ha_counter.network_policies import NetworkPolicies
-from ha_counter.nfs import NfsServer, NfsVolume
-from ha_counter.outputs import resolved
-from ha_counter.settings import Settings, add_defaults
-from ha_counter.shared import SharedArgs
-from ha_counter.watcher import watch
+from ha_counter.checks.watcher import watch
+from ha_counter.config.args import HaCounterArgs
+from ha_counter.config.exposure import warn_about_exposure
+from ha_counter.config.outputs import resolved
+from ha_counter.config.settings import Settings, add_defaults
+from ha_counter.resources.backup import Backup, make_claim
+from ha_counter.resources.certificates import Certificates
+from ha_counter.resources.controller import Controller
+from ha_counter.resources.counter import Counter
+from ha_counter.resources.endpoints import Endpoints
+from ha_counter.resources.etcd import EtcdCluster
+from ha_counter.resources.fixed_settings import verified_context
+from ha_counter.resources.images import Images, make_pull_secrets
+from ha_counter.resources.monitoring import Monitoring
+from ha_counter.resources.namespaces import make_namespace
+from ha_counter.resources.network_policies import NetworkPolicies
+from ha_counter.resources.nfs import NfsServer, NfsVolume
+from ha_counter.resources.providers import make_provider
+from ha_counter.resources.shared import SharedArgs
 
 
 def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[str, Any]:

@@ -11,7 +11,7 @@ from shlex import quote
 
 import yaml
 
-from ha_counter.nodes import ZONE
+from ha_counter.config.node_filter import ZONE
 from local.cluster import binaries
 from local.cluster.network import nsenter_command
 from local.layout import Layout, Node

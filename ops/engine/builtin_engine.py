@@ -10,7 +10,7 @@ from contextvars import copy_context
 from dataclasses import dataclass
 from typing import Any
 
-from ha_counter.ownership import STACK_LABEL
+from ha_counter.checks.ownership import STACK_LABEL
 from ops.engine import program
 from ops.engine.certificates import CertificateStore
 from ops.engine.changes import ChangeReport

@@ -14,14 +14,13 @@ from dataclasses import dataclass, field
 
 from pulumi.runtime.rpc import UNKNOWN
 
-from ha_counter.update_strategy import FIELD_MANAGER_OUTPUT
+from ha_counter.resources.update_strategy import FIELD_MANAGER_OUTPUT
 from local import docker_images
-from ops.engine import certificates, objects
+from ops.engine import certificates, objects, rollout
 from ops.engine.certificates import CertificateStore
 from ops.engine.changes import ChangeReport, differences
 from ops.engine.program import Json, Resource, ResourceHandler
 from tools.errors import CommandError
-from tools.kube import rollout
 from tools.kube.kube import Kube, Object, delete_and_wait, describe
 
 

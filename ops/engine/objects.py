@@ -10,7 +10,7 @@ import json
 
 from pulumi.runtime.rpc import UNKNOWN
 
-from ha_counter.ownership import STACK_LABEL
+from ha_counter.checks.ownership import STACK_LABEL
 from tools.errors import CommandError
 from tools.kube.kube import Kube, Object, describe
 

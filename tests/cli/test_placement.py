@@ -6,8 +6,8 @@ from cli import move_member, status
 from cli.deployed import cluster_record
 from cli.deployed.totals import Totals
 from cli.deployment import Deployment
-from ha_counter import placement
-from ha_counter.nodes import HOSTNAME
+from ha_counter.checks import placement
+from ha_counter.config.node_filter import HOSTNAME
 from tests.cli.deployed.fake_deployment import HEALTHY
 from tests.ops.clusters import deployed, node
 from tools.errors import CommandError

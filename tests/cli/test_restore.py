@@ -10,7 +10,7 @@ import pytest
 
 from backup.problems import SnapshotError
 from controller.record import ManualRequest, Record, Wish
-from ha_counter.objects import named, selector_of
+from ha_counter.kube.objects import named, selector_of
 from tests.cli.deployed import fake_backup
 from tests.cli.deployed.fake_backup import CONTENT, NAMED
 from tests.cli.deployed.fake_deployment import NAMESPACE, RECORD, FakeDeployment

@@ -14,6 +14,7 @@ from controller.kubernetes_api import KubernetesApi
 from local.cluster import binaries
 from ops import stack as commands
 from ops import stack_config
+from ops.engine import rollout
 from ops.engine.builtin_engine import BuiltinEngine
 from tests.control_plane import control_plane
 from tests.control_plane.members import Members
@@ -25,7 +26,6 @@ from tests.quick_runs import quick_runs  # noqa: F401
 from tests.time_limit import skip_after
 from tools import conda_forge, etcd_programs
 from tools.errors import CommandError, safe_print
-from tools.kube import rollout
 from tools.waiting import wait_for
 
 # A namespace can't be emptied within a test's time, so each stack has another one, and another port on all nodes.

@@ -7,7 +7,7 @@ from kubernetes import client
 from kubernetes.client.exceptions import ApiException
 
 from ha_counter.checks.prerequisites import DEFAULT_CLASS
-from ha_counter.nodes import HOSTNAME, ZONE
+from ha_counter.config.node_filter import HOSTNAME, ZONE
 from tests.control_plane.nodes import Nodes
 
 _DRIVER = "disks.example.com"

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 
 from kubernetes import client
 
-from ha_counter.nodes import ARCHITECTURE, HOSTNAME, ZONE
+from ha_counter.config.node_filter import ARCHITECTURE, HOSTNAME, ZONE
 from tools.kube.kube import Object
 from tools.waiting import wait_for
 

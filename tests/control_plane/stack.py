@@ -10,6 +10,7 @@ from kubernetes.client.exceptions import ApiException
 from kubernetes.config import new_client_from_config
 
 from ops import stack_config
+from ops.engine import rollout
 from ops.engine.builtin_engine import BuiltinEngine
 from ops.target import Target
 from tests.control_plane.control_plane import CONTEXT
@@ -17,7 +18,6 @@ from tests.control_plane.kubelets import Kubelets, Pod
 from tests.control_plane.nodes import Nodes
 from tests.ops.engine.small_programs import run_isolated
 from tools.commands import run
-from tools.kube import rollout
 from tools.kube.kube import Kube
 
 _IMAGES = ("counter", "etcd", "controller", "backup", "nfs")

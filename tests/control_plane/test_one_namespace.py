@@ -6,7 +6,7 @@ import pulumi
 import pytest
 import yaml
 
-from ha_counter.objects import namespace_object
+from ha_counter.kube.objects import namespace_object
 from tests.control_plane.control_plane import CONTEXT
 from tests.docs.pages import ROOT
 from tools.kube.kube import Kube

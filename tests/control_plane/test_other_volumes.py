@@ -3,7 +3,7 @@
 import pytest
 
 from cli import replace_member
-from ha_counter.objects import volume_claims
+from ha_counter.kube.objects import volume_claims
 from ops.engine.builtin_engine import BuiltinEngine
 from tools.errors import CommandError
 

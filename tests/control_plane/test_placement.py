@@ -8,7 +8,7 @@ import pytest
 from cli import lost_nodes, move_member
 from cli.deployed import cluster_record
 from cli.placement import problems
-from ha_counter import placement
+from ha_counter.checks import placement
 from tools.errors import CommandError
 from tools.waiting import wait_for
 

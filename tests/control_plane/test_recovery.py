@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from ha_counter.ownership import STACK_LABEL
+from ha_counter.checks.ownership import STACK_LABEL
 from tests.control_plane.control_plane import CONTEXT
 from tests.docs.pages import ROOT, RUNBOOK, script, steps
 from tools.errors import CommandError

@@ -10,7 +10,7 @@ from functools import cache
 import pytest
 from kubernetes import client
 
-from ha_counter.nodes import ZONE
+from ha_counter.config.node_filter import ZONE
 from ops import stack_config
 from ops.engine.listing import list_resources
 from tests.control_plane.nodes import MEBIBYTES, MILLICORES

@@ -7,9 +7,9 @@ import pulumi
 import pytest
 from pulumi.runtime.rpc import unwrap_rpc_secret
 
-from ha_counter.bucket import REHEARSAL_NOTICE, parse_endpoint
-from ha_counter.network_policies import _bucket_egress
-from ha_counter.settings import add_defaults, config_key
+from ha_counter.config.bucket import REHEARSAL_NOTICE, parse_endpoint
+from ha_counter.config.settings import add_defaults, config_key
+from ha_counter.resources.network_policies import _bucket_egress
 from tests.app.identities import Identities
 from tests.infra.component import REQUIRED, problems_of, run_with
 from tests.infra.configs import config_run, dev_config

@@ -5,8 +5,8 @@ import json
 import pulumi
 import pytest
 
-from ha_counter.objects import record_object
-from ha_counter.ownership import OWNER_ANNOTATION
+from ha_counter.checks.ownership import OWNER_ANNOTATION
+from ha_counter.kube.objects import record_object
 from tests.infra.configs import FIRST, dev_config
 from tests.infra.program_run import STASH, run_program
 from tests.ops.clusters import cluster, deployed, node, nodes_with
@@ -33,7 +33,7 @@ def deploy(monkeypatch):
     """Return a function that runs the program for a cluster."""
 
     def deploy(kube, settings, **options):
-        monkeypatch.setattr("ha_counter.images.detect_platform", lambda _: "linux/amd64")
+        monkeypatch.setattr("ha_counter.resources.images.detect_platform", lambda _: "linux/amd64")
         monkeypatch.setattr("ha_counter.checks.inspection.Cluster", lambda *_: kube)
         return run_program({**dev_config(), "kubeconfig": KUBECONFIG, "platform": "", **settings}, **options)
 

@@ -10,7 +10,7 @@ from kubernetes import client, config
 
 from controller.decision import DeleteClaim, DeletePod, Scale
 from controller.kubernetes_api import KubernetesApi
-from ha_counter.settings import MAX_MEMBERS
+from ha_counter.config.settings import MAX_MEMBERS
 from tests.app.fake_http_server import FakeHttpServer, json_answer
 
 NAMESPACE = "ha-counter"

@@ -5,7 +5,7 @@ import re
 import pytest
 from docker.utils.build import exclude_paths
 
-from ha_counter.shared import Workload
+from ha_counter.names import Workload
 from tests.infra.program_run import ROOT
 from tools import etcd_programs
 

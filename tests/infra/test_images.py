@@ -4,9 +4,9 @@ import pulumi
 import pytest
 import yaml
 
-from ha_counter.images import load_into_nodes
-from ha_counter.nodes import NodeFilter
-from ha_counter.platform import common_platform, detect_platform, node_selector
+from ha_counter.checks.platform import common_platform, detect_platform, node_selector
+from ha_counter.config.node_filter import NodeFilter
+from ha_counter.kube.image_loader import load_into_nodes
 from tests.api_server import write_kubeconfig
 from tests.app.fake_http_server import FakeHttpServer, json_answer
 from tests.infra.configs import dev_config
@@ -53,7 +53,7 @@ def test_kubeconfig_determines_program_that_loads_images(
 
 def test_nodes_get_only_missing_images(monkeypatch):
     loaded = []
-    monkeypatch.setattr("ha_counter.images.load_into_nodes", lambda images, *_: loaded.append(images))
+    monkeypatch.setattr("ha_counter.resources.images.load_into_nodes", lambda images, *_: loaded.append(images))
     tags = [f"ha-counter-{image}:{'0' * 16}" for image in ("counter", "etcd", "controller", "backup", "nfs")]
     config = dev_config() | {"context": "kind-try", "imageDelivery": "load", "registry": ""}
 

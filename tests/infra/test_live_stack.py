@@ -3,7 +3,7 @@
 import pulumi
 import pytest
 
-from ha_counter.certificates import check_authority_change
+from ha_counter.resources.certificates import check_authority_change
 from tests.infra.configs import FIRST, dev_config
 from tests.infra.program_run import run_program
 from tools.errors import CommandError

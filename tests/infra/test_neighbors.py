@@ -4,9 +4,9 @@ import pytest
 from pulumi.runtime.rpc import unwrap_rpc_secret
 
 from ha_counter.checks.neighbors import fixed_names
-from ha_counter.etcd import quota
-from ha_counter.objects import PART_OF
-from ha_counter.settings import parse_quantity
+from ha_counter.config.settings import parse_quantity
+from ha_counter.kube.objects import PART_OF
+from ha_counter.resources.etcd import quota
 from tests.docs.pages import blocks
 from tests.infra.configs import CONFIG_NAMES, config_run, dev_config
 from tests.infra.program_run import ROOT, SERVICE, run_program

@@ -1,6 +1,6 @@
 import pytest
 
-from ha_counter.nodes import parse_filter, parse_labels, parse_tolerations
+from ha_counter.config.node_filter import parse_filter, parse_labels, parse_tolerations
 
 
 @pytest.mark.parametrize(

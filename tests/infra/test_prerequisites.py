@@ -1,6 +1,6 @@
 import pytest
 
-from ha_counter.objects import stateful_set
+from ha_counter.kube.objects import stateful_set
 from tests.ops.clusters import check_cluster, cluster, dev, node, problems, storage_class
 from tests.tools.in_memory_kube import claim
 

@@ -5,8 +5,8 @@ from unittest.mock import Mock
 import pytest
 
 from ha_counter.checks import scheduling
+from ha_counter.config.node_filter import ZONE
 from ha_counter.errors import CommandError
-from ha_counter.nodes import ZONE
 from tests.ops.clusters import check_cluster, cluster, dev, node, problems
 from tests.tools.in_memory_kube import claim
 

@@ -4,7 +4,7 @@ from unittest.mock import Mock
 import pulumi
 import pytest
 
-from ha_counter.settings import add_defaults
+from ha_counter.config.settings import add_defaults
 from tests.infra.component import problems_of
 from tests.infra.configs import dev_config
 from tests.infra.program_run import run_program

@@ -3,8 +3,8 @@
 import pulumi
 import pytest
 
-from ha_counter import watcher
-from ha_counter.objects import PART_OF, named
+from ha_counter.checks import watcher
+from ha_counter.kube.objects import PART_OF, named
 from tests.infra import program_run
 from tests.infra.configs import dev_config
 from tests.tools.in_memory_kube import InMemoryKube

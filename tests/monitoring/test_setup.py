@@ -7,7 +7,7 @@ import subprocess
 import pytest
 import yaml
 
-from ha_counter.shared import labels
+from ha_counter.resources.shared import labels
 from tests.docs.pages import ROOT, blocks
 from tests.monitoring.files import DASHBOARD, needs_promtool
 from tests.monitoring.promtool import RULES, promtool_errors

@@ -5,7 +5,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from ha_counter.kubeconfig import find_context
+from ha_counter.kube.kubeconfig import find_context
 from local.cluster import cluster
 from local.layout import find_or_create
 from ops import commands

@@ -11,9 +11,9 @@ import pytest
 import requests
 
 from cli.deployed import backup, cluster_record
-from ha_counter.kubeconfig import Context
-from ha_counter.objects import PART_OF, namespace_object, record_object, stateful_set
-from ha_counter.ownership import OWNER_ANNOTATION, STACK_LABEL
+from ha_counter.checks.ownership import OWNER_ANNOTATION, STACK_LABEL
+from ha_counter.kube.kubeconfig import Context
+from ha_counter.kube.objects import PART_OF, namespace_object, record_object, stateful_set
 from local.cluster import cluster, control_plane
 from local.layout import find_layout, find_or_create
 from ops import address, kind, preflight, pulumi_cli, stack, stack_config, target

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from chaos.system import POD_COUNTS, System
-from ha_counter.objects import PART_OF
+from ha_counter.kube.objects import PART_OF
 from local.layout import find_or_create
 from local.machine import packages
 from ops.stack_config import load

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from ha_counter.kubeconfig import contexts_of
+from ha_counter.kube.kubeconfig import contexts_of
 from ops import kind
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
 from tests.app.identities import Identities

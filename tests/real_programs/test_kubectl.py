@@ -15,7 +15,7 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from ha_counter.objects import named
+from ha_counter.kube.objects import named
 from tests.app.identities import Identities
 from tests.socks_proxy import socks_proxy
 from tools.errors import CommandError

@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from ha_counter.objects import namespace_object
+from ha_counter.kube.objects import namespace_object
 from ops import stack, target
 from ops.engine.objects import FIELD_MANAGER
 from tests.real_programs.pulumi_project import files_below

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from types import SimpleNamespace
 from typing import Any
 
-from ha_counter.kubeconfig import Context
+from ha_counter.kube.kubeconfig import Context
 from tools.errors import CommandError
 from tools.kube.kube import Kube, Object, describe
 

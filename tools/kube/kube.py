@@ -11,11 +11,8 @@ from urllib.parse import urlencode
 from kubernetes.stream.ws_client import ERROR_CHANNEL, STDERR_CHANNEL, STDOUT_CHANNEL, PortForward
 from websocket import ABNF, WebSocket, WebSocketBadStatusException, WebSocketException
 
-from ha_counter.kube import Cluster, RefusedError, refusal_reason
-from ha_counter.kube import Object as Object
-from ha_counter.kube import describe as describe
-from ha_counter.kube import is_ready as is_ready
-from ha_counter.objects import named
+from ha_counter.kube.cluster import Cluster, Object, RefusedError, describe, refusal_reason
+from ha_counter.kube.objects import named
 from tools.errors import CommandError
 from tools.waiting import wait_for
 

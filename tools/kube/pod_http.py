@@ -8,7 +8,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from ha_counter.objects import selector_of
+from ha_counter.kube.objects import selector_of
 from tools.errors import CommandError
 from tools.kube.kube import Kube, Object, is_ready
 

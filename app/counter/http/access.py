@@ -106,7 +106,7 @@ def token_hash(token: str) -> str:
 
 
 def parse_clients(text: str) -> Clients:
-    """Read the JSON that `infra/ha_counter/clients.py` writes. Raises ValueError, which quotes none of the text."""
+    """Read the JSON from `infra/ha_counter/config/clients.py`. Raises ValueError, which quotes none of the text."""
     try:
         by_hash: dict[str, Client] = {}
         for name, entry in json.loads(text).items():

@@ -1,1 +1,4 @@
-"""Checks of the cluster before anything is changed. `inspection` runs them all, with every engine."""
+"""Checks of a live cluster. `inspection` runs before anything is changed, and `watcher` while Pulumi deploys.
+
+The command `ha-counter` uses some of the checks, too.
+"""

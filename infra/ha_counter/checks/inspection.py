@@ -9,16 +9,16 @@ from typing import cast
 
 import pulumi
 
-from ha_counter import placement, scaling
+from ha_counter.checks import placement, scaling
 from ha_counter.checks.neighbors import describe_foreign_objects
+from ha_counter.checks.ownership import UNKNOWN_OWNER, describe_conflict, find_owner, own_name
 from ha_counter.checks.permissions import describe_missing_namespace, describe_missing_permission
 from ha_counter.checks.prerequisites import check_cluster
+from ha_counter.config.settings import Settings
 from ha_counter.errors import CommandError
-from ha_counter.kube import Cluster, Object
-from ha_counter.kubeconfig import command_flags, contexts_of
-from ha_counter.objects import namespace_object, record_object
-from ha_counter.ownership import UNKNOWN_OWNER, describe_conflict, find_owner, own_name
-from ha_counter.settings import Settings
+from ha_counter.kube.cluster import Cluster, Object
+from ha_counter.kube.kubeconfig import command_flags, contexts_of
+from ha_counter.kube.objects import namespace_object, record_object
 
 # The annotation of the namespaces that the program has created. By default, Pulumi uses a random field manager for each
 # object. With this fixed one, `make destroy` recognizes our namespaces, and a stack that takes over the namespace of an

@@ -2,12 +2,11 @@
 
 from collections.abc import Iterator, Sequence
 
-from ha_counter.endpoints import MEMBER_NAMES
-from ha_counter.kube import Cluster, Object
-from ha_counter.objects import is_part_of_counter, named, record_object
-from ha_counter.ownership import OWNER_ANNOTATION
-from ha_counter.settings import MAX_MEMBERS
-from ha_counter.shared import Workload
+from ha_counter.checks.ownership import OWNER_ANNOTATION
+from ha_counter.config.settings import MAX_MEMBERS
+from ha_counter.kube.cluster import Cluster, Object
+from ha_counter.kube.objects import is_part_of_counter, named, record_object
+from ha_counter.names import MEMBER_NAMES, Workload
 
 
 def describe_foreign_objects(cluster: Cluster, namespace: str, snapshot_volume: str) -> str:

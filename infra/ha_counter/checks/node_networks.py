@@ -4,8 +4,8 @@ import re
 from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 
-from ha_counter.nodes import Node
-from ha_counter.settings import Settings
+from ha_counter.config.node_filter import Node
+from ha_counter.config.settings import Settings
 
 # With these backends, flannel gives a node's tunnel the first address of the node's pod network, like 10.42.1.0
 # (vxlan, ipip and wireguard in flannel's pkg/backend).

@@ -2,8 +2,8 @@
 
 from http import HTTPStatus
 
-from ha_counter.kube import Cluster, RefusedError
-from ha_counter.objects import namespace_object
+from ha_counter.kube.cluster import Cluster, RefusedError
+from ha_counter.kube.objects import namespace_object
 
 
 def describe_missing_permission(cluster: Cluster, namespace: str) -> str:

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 import pulumi
 
 from ha_counter.checks import node_networks, scheduling
-from ha_counter.images import loader_command
-from ha_counter.kube import Cluster, Object
-from ha_counter.objects import member_count, stateful_set, volume_claims
-from ha_counter.settings import Settings
+from ha_counter.config.settings import Settings
+from ha_counter.kube.cluster import Cluster, Object
+from ha_counter.kube.image_loader import loader_command
+from ha_counter.kube.objects import member_count, stateful_set, volume_claims
 
 DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
 

@@ -4,14 +4,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 
-from ha_counter import placement
+from ha_counter.checks import placement
+from ha_counter.checks.platform import node_selector
+from ha_counter.checks.volume_access import Volume, volume_of
+from ha_counter.config.node_filter import HOSTNAME, ZONE, Node, NodeFilter, labels_of, member_limits, parse_filter
+from ha_counter.config.settings import Settings
 from ha_counter.errors import CommandError
-from ha_counter.kube import Cluster
-from ha_counter.nodes import HOSTNAME, ZONE, Node, NodeFilter, labels_of, member_limits, parse_filter
-from ha_counter.objects import named
-from ha_counter.platform import node_selector
-from ha_counter.settings import Settings
-from ha_counter.volumes import Volume, volume_of
+from ha_counter.kube.cluster import Cluster
+from ha_counter.kube.objects import named
 
 
 def node_filter(settings: Settings) -> NodeFilter:

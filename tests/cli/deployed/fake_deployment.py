@@ -9,8 +9,8 @@ from waitress import create_server
 
 from backup.api import create_app
 from controller.record import DONE, Record, RequestProgress, encode_record, parse_record
-from ha_counter.objects import members_config, namespace_object, stateful_set
-from ha_counter.shared import labels
+from ha_counter.kube.objects import members_config, namespace_object, stateful_set
+from ha_counter.resources.shared import labels
 from tests.tools.in_memory_kube import InMemoryKube
 from tools.errors import CommandError
 

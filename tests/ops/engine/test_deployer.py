@@ -5,7 +5,8 @@ import time
 
 import pytest
 
-from ha_counter.ownership import STACK_LABEL
+from ha_counter.checks.ownership import STACK_LABEL
+from ops.engine import rollout
 from ops.engine.builtin_engine import BuiltinEngine
 from ops.engine.objects import DEPTH_LABEL, RETAINED_LABEL
 from tests.ops.engine.small_programs import (
@@ -20,7 +21,6 @@ from tests.ops.engine.small_programs import (
     error_of,
 )
 from tools.errors import CommandError
-from tools.kube import rollout
 from tools.kube.kube import describe
 
 

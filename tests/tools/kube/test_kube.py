@@ -6,7 +6,7 @@ import socket
 import pytest
 import yaml
 
-from ha_counter import connection
+from ha_counter.kube import connection
 from tests.api_server import eks_server, write_kubeconfig
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
 from tests.tools.in_memory_kube import InMemoryKube

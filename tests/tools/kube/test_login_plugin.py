@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from ha_counter.login_plugin import LoginPlugin
+from ha_counter.kube.login_plugin import LoginPlugin
 
 # Its token is the code that the user types. Without a terminal, it reads nothing.
 PROMPTING_PLUGIN = """
@@ -20,7 +20,7 @@ printf '{"status": {"token": "%s"}}' "${code:-none}"
 # Prints the token, and then the input that the plugin has left.
 COMMAND = f"""
 import sys
-from ha_counter.login_plugin import LoginPlugin
+from ha_counter.kube.login_plugin import LoginPlugin
 print(LoginPlugin({{"command": "sh", "args": ["-c", {PROMPTING_PLUGIN!r}]}}, {{}}).credentials()["token"])
 print("" if sys.stdin.isatty() else sys.stdin.read(), end="")
 """

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from ha_counter.objects import PART_OF
+from ha_counter.kube.objects import PART_OF
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.tools.in_memory_kube import InMemoryKube
 from tools.errors import CommandError

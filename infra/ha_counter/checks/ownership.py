@@ -1,0 +1,50 @@
+"""The stack that owns a namespace. Its name is on the controller's record, which lasts as long as the count does.
+
+The states of stacks can't tell: each stack adopts the namespace and the record, and so has them in its own state.
+"""
+
+import pulumi
+
+from ha_counter.kube.cluster import Cluster
+from ha_counter.kube.objects import is_part_of_counter, named, record_object, stateful_set
+
+# The record's annotation. Its value is PROJECT/STACK.
+OWNER_ANNOTATION = "ha-counter/owner"
+
+# The label that `ENGINE=local` gives to all objects that don't outlive their stack.
+STACK_LABEL = "ha-counter/stack"
+
+# The owner of a running deployment that an earlier release made, but not with `ENGINE=local`.
+UNKNOWN_OWNER = "unknown"
+
+
+def own_name() -> str:
+    """Return the name by which the running program marks its deployment."""
+    return f"{pulumi.get_project()}/{pulumi.get_stack()}"
+
+
+def find_owner(cluster: Cluster, namespace: str) -> str | None:
+    """Return the owner of a namespace, or None if nothing says that it has one."""
+    record = cluster.get(record_object(namespace))
+    if record and (owner := record["metadata"].get("annotations", {}).get(OWNER_ANNOTATION)):
+        return str(owner)
+    members = cluster.get(stateful_set(namespace))
+    if members and is_part_of_counter(members):
+        stack = members["metadata"]["labels"].get(STACK_LABEL)
+        return f"ha-counter/{stack}" if stack else UNKNOWN_OWNER
+    # An NFS server's namespace has no record. It belongs to the deployment whose snapshots it keeps.
+    if namespace.endswith("-nfs") and cluster.get(named("PersistentVolumeClaim", namespace, "data-nfs-0")):
+        return find_owner(cluster, namespace.removesuffix("-nfs"))
+    return None
+
+
+def describe_conflict(namespace: str, owner: str, stack: str, kubectl: str) -> str:
+    """Return why `stack` must leave a namespace alone. `kubectl` is that command with the options for the cluster."""
+    owner_in_words = "a stack of an earlier release" if owner == UNKNOWN_OWNER else f"stack {owner}"
+    return (
+        f"The namespace {namespace} belongs to {owner_in_words}, not to {stack}, so nothing was changed. Give this "
+        "stack another `namespace`.\n"
+        "If you have only renamed that stack, the command below is enough. To take over the deployment of another one, "
+        'first stop it as "Stacks and namespaces" in docs/pulumi.md shows.\n'
+        f"  {kubectl} --namespace {namespace} annotate --overwrite configmap etcd-cluster {OWNER_ANNOTATION}={stack}"
+    )

@@ -1,0 +1,154 @@
+"""The placement of a deployment's members: their zones and nodes, and whether one of these has the quorum."""
+
+import operator
+from collections import defaultdict
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+
+from ha_counter.config.node_filter import HOSTNAME, ZONE, Node, NodeFilter, labels_of
+from ha_counter.kube.cluster import Cluster
+from ha_counter.kube.kubeconfig import command_flags
+from ha_counter.kube.objects import selector_of, stateful_set
+
+# The largest number of members in one failure domain, by the label of the domains.
+Limits = Mapping[str, int]
+
+
+@dataclass(frozen=True)
+class Crowding:
+    """A failure domain with too many members. `domain` is its name in a sentence."""
+
+    domain: str
+    members: Sequence[int]
+
+    @property
+    def pod_names(self) -> str:
+        return ", ".join(f"etcd-{member}" for member in sorted(self.members))
+
+
+@dataclass(frozen=True)
+class Placement:
+    """The nodes of the members, and the choice that the scheduler has for a new one.
+
+    Attributes:
+        size: The number of members, with those that have no node.
+        member_nodes: The nodes of the members that have one.
+        available_nodes: The nodes that accept a member's pod now.
+        limits: The limits that the scheduler enforces.
+        prefers_other_zones: Whether the scheduler spreads the members over zones. With earlier releases, it does not.
+    """
+
+    size: int
+    member_nodes: Mapping[int, Node]
+    available_nodes: Sequence[Node]
+    limits: Limits
+    prefers_other_zones: bool
+
+    def avoidable_crowding(self) -> Crowding | None:
+        """Return a zone or a node that has the quorum, or None if none has, or the cluster allows nothing better."""
+        minority = self.size // 2
+        for label in (ZONE, HOSTNAME):
+            crowding = find_crowding(self.member_nodes, label, minority)
+            if crowding and members_fit(self.size, self.available_nodes, {label: minority, **self.limits}):
+                return crowding
+        return None
+
+    def best_nodes_for(self, member: int) -> list[str]:
+        """Return the nodes among which the scheduler would choose if this member began again without a volume.
+
+        It prefers zones and nodes with few members (`spread.py`). So it passes over a node if another one is better in
+        one respect, and no worse in the other.
+        """
+        others = [node for number, node in self.member_nodes.items() if number != member]
+        neighbors = {
+            node["metadata"]["name"]: [_members_beside(node, others, label) for label in (ZONE, HOSTNAME)]
+            for node in self.available_nodes
+            if _has_room(node, others, self.limits)
+        }
+        return [
+            name
+            for name, own in neighbors.items()
+            if not any(other != own and all(map(operator.le, other, own)) for other in neighbors.values())
+        ]
+
+
+def read(cluster: Cluster, namespace: str) -> Placement:
+    """Return the placement, which has no members if nothing is deployed. The user may lack the right to list nodes."""
+    members = cluster.get(stateful_set(namespace))
+    if members is None:
+        return Placement(0, {}, [], {}, prefers_other_zones=False)
+    # The live template counts, because the config may have changed since the last deployment.
+    pod_spec = members["spec"]["template"]["spec"]
+    nodes = {node["metadata"]["name"]: node for node in cluster.list("v1", "Node")}
+    node_filter = NodeFilter(pod_spec.get("nodeSelector", {}), pod_spec.get("tolerations", []))
+    return Placement(
+        size=members["spec"]["replicas"],
+        member_nodes={
+            int(pod["metadata"]["name"].removeprefix("etcd-")): nodes[pod["spec"]["nodeName"]]
+            for pod in cluster.list("v1", "Pod", namespace, selector_of("etcd"))
+            if pod["spec"].get("nodeName") in nodes and "deletionTimestamp" not in pod["metadata"]
+        },
+        available_nodes=node_filter.available([*nodes.values()]),
+        limits={
+            constraint["topologyKey"]: constraint["maxSkew"]
+            for constraint in pod_spec.get("topologySpreadConstraints", [])
+            if constraint["whenUnsatisfiable"] == "DoNotSchedule"
+        },
+        prefers_other_zones="affinity" in pod_spec,
+    )
+
+
+def problems(cluster: Cluster, namespace: str, command_to_move: Callable[[int], str]) -> list[str]:
+    """Return a sentence if one zone or node has the quorum, and the cluster allows a better placement."""
+    placement = read(cluster, namespace)
+    if crowding := placement.avoidable_crowding():
+        return [
+            f"The loss of {crowding.domain} would stop counting, because it has {len(crowding.members)} of "
+            f"{placement.size} members ({crowding.pod_names}). To move one while clients count, run "
+            f"`{command_to_move(max(crowding.members))}`"
+        ]
+    return []
+
+
+def move_command(context: str, namespace: str, member: int) -> str:
+    """Return the command that moves a member, as the program's messages name it."""
+    return f"ha-counter move-member {member} {command_flags(context, namespace)}"
+
+
+def find_crowding(member_nodes: Mapping[int, Node], label: str, limit: int) -> Crowding | None:
+    """Return a domain of this label with more than `limit` members, or None if there is none."""
+    members_by_domain = defaultdict(list)
+    for member, node in member_nodes.items():
+        if domain := domain_of(node, label):
+            members_by_domain[domain].append(member)
+    return next((Crowding(*each) for each in members_by_domain.items() if len(each[1]) > limit), None)
+
+
+def members_fit(members: int, nodes: Sequence[Node], limits: Limits) -> bool:
+    """Return whether so many members fit on these nodes."""
+    taken: list[Node] = []
+    for node in nodes:
+        while len(taken) < members and _has_room(node, taken, limits):
+            taken.append(node)
+    return len(taken) == members
+
+
+def domain_of(node: Node, label: str) -> str:
+    """Return the node's failure domain, like "zone b" or "node worker-2". It is empty if the node has no zone."""
+    if label == HOSTNAME:
+        return f"node {node['metadata']['name']}"
+    zone = labels_of(node).get(label)
+    return f"zone {zone}" if zone else ""
+
+
+def _has_room(node: Node, taken: Sequence[Node], limits: Limits) -> bool:
+    """Return whether the limits allow another member on a node. `taken` has the node of each other member."""
+    return all(
+        domain_of(node, label) and _members_beside(node, taken, label) < limit for label, limit in limits.items()
+    )
+
+
+def _members_beside(node: Node, taken: Sequence[Node], label: str) -> int:
+    """Return how many members are in the node's failure domain."""
+    domain = domain_of(node, label)
+    return sum(domain_of(other, label) == domain for other in taken) if domain else 0

@@ -1,0 +1,44 @@
+"""The platform that images are built for. If the settings don't name one, it is that of the usable nodes."""
+
+import pulumi
+
+from ha_counter.config.node_filter import ARCHITECTURE, Node, NodeFilter, parse_filter
+from ha_counter.config.settings import Settings
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import Cluster
+
+
+def detect_platform(settings: Settings) -> str | None:
+    """Return the platform of the cluster's nodes, or None, after a warning, if they can't be listed.
+
+    That happens behind some proxies. Raises pulumi.RunError as `common_platform` does.
+    """
+    context = settings["context"] or None
+    try:
+        nodes = Cluster(settings["context"], settings["kubeconfig"]).list("v1", "Node")
+    except CommandError as error:
+        pulumi.log.warn(
+            f"The nodes of context {context!r} can't be listed, so images are built for this machine's architecture. "
+            f"Set `platform` if the nodes have another. ({error})"
+        )
+        return None
+    return common_platform(nodes, parse_filter(settings["node_selector"], settings["tolerations"]), context)
+
+
+def common_platform(nodes: list[Node], node_filter: NodeFilter, context: str | None) -> str:
+    """Return the platform of the usable nodes. Raises pulumi.RunError if they have several architectures."""
+    platforms = sorted({f"linux/{node['status']['nodeInfo']['architecture']}" for node in node_filter.usable(nodes)})
+    if len(platforms) > 1:
+        raise pulumi.RunError(
+            f"The nodes of context {context!r} are of several architectures, and images are built for one: set "
+            f"`platform` to {' or '.join(platforms)}, and pods run on those nodes only"
+        )
+    # There may be no nodes yet: some clusters get their first one with the first pod.
+    return platforms[0] if platforms else f"linux/{node_filter.labels.get(ARCHITECTURE, 'amd64')}"
+
+
+def node_selector(platform: str | None) -> dict[str, str]:
+    """Return labels that select the nodes for a platform's images. `make render` uses the architecture "any"."""
+    architecture = platform.split("/")[1] if platform else "any"
+    architecture_label = {} if architecture == "any" else {ARCHITECTURE: architecture}
+    return {"kubernetes.io/os": "linux", **architecture_label}

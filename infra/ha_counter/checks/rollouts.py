@@ -1,0 +1,170 @@
+"""Rollouts of workloads: whether all pods are new and ready, and if not, why. All functions raise CommandError."""
+
+import re
+from collections.abc import Iterator
+
+from ha_counter.kube.cluster import Cluster, Object, describe, is_ready
+
+KINDS = ("Deployment", "StatefulSet")
+
+# Events that are no warnings, but say why a claim has no volume.
+_WAITING_REASONS = ("FailedBinding", "ExternalProvisioning")
+
+# Warnings that only say that a pod waits. Another warning says why.
+_VAGUE_WARNING = re.compile(r"Error: \w+$|Unable to attach or mount volumes")
+
+# A mount fails like this if the node has no NFS client, or no kernel module. Other failures are normal while the server
+# starts.
+_NO_NFS_CLIENT = re.compile(r"-t nfs.*(bad option|unknown filesystem type|No such device|not supported)", re.DOTALL)
+_NFS_ADVICE = "where nodes can't mount NFS, set `snapshotVolume` to `claim` or `none`"
+
+
+def problems(cluster: Cluster, namespace: str, selector: str) -> Iterator[str]:
+    """Yield a message for each workload that is not rolled out, if a reason is known."""
+    for live in unfinished(cluster, namespace, selector):
+        if text := "; ".join(reasons(cluster, live)):
+            yield f"{describe(live)}: {describe_progress(live)}: {text}"
+
+
+def unfinished(cluster: Cluster, namespace: str, selector: str) -> list[Object]:
+    """Return the workloads that are not rolled out."""
+    workloads = [live for kind in KINDS for live in cluster.list("apps/v1", kind, namespace, selector)]
+    return [live for live in workloads if not is_rolled_out(live)]
+
+
+def is_rolled_out(live: Object) -> bool:
+    """Return whether all pods of a workload have its newest revision and are ready."""
+    status, wanted = _status(live), live["spec"]["replicas"]
+    return all(status.get(name, 0) == wanted for name in ("replicas", "updatedReplicas", "readyReplicas"))
+
+
+def describe_progress(live: Object) -> str:
+    return f"{ready_pods(live)} of {live['spec']['replicas']} pods ready"
+
+
+def ready_pods(live: Object) -> int:
+    """Return how many pods of the newest revision are ready.
+
+    All older pods are assumed to be ready, as they mostly are.
+    """
+    status = _status(live)
+    older = status.get("replicas", 0) - status.get("updatedReplicas", 0)
+    return max(0, status.get("readyReplicas", 0) - older)
+
+
+def _status(live: Object) -> dict[str, int]:
+    """Return the status, or nothing if it is still that of an older version of the object."""
+    status: dict[str, int] = live.get("status", {})
+    return status if status.get("observedGeneration", 0) >= live["metadata"]["generation"] else {}
+
+
+def reasons(cluster: Cluster, live: Object) -> Iterator[str]:
+    """Yield the reasons why pods are not ready.
+
+    They come from these pods' last failures and events, and from events of their claims without a volume, and of the
+    objects that create the pods.
+    """
+    namespace, selector = live["metadata"]["namespace"], _selector(live)
+    creators = [live, *cluster.list("apps/v1", "ReplicaSet", namespace, selector)]
+    pods = _unready(cluster, live)
+    claimed = {
+        volume["persistentVolumeClaim"]["claimName"]
+        for pod in pods
+        for volume in pod["spec"].get("volumes", [])
+        if "persistentVolumeClaim" in volume
+    }
+    claims = [
+        claim
+        for claim in cluster.list("v1", "PersistentVolumeClaim", namespace)
+        if claim["metadata"]["name"] in claimed and claim["status"].get("phase") != "Bound"
+    ]
+    events = [event for event in _events(cluster, live) if _relevance(event)]
+    last = {_subject_uid(event): event for event in sorted(events, key=_relevance)}
+    for item in [*creators, *pods, *claims]:
+        if (event := last.get(item["metadata"]["uid"])) and not _is_over(event, item):
+            message = event["message"]
+            advice = f" ({_NFS_ADVICE})" if _NO_NFS_CLIENT.search(message) else ""
+            yield f"{item['metadata']['name']}: {' '.join(message.split())}{advice}"
+    for pod in pods:
+        yield from _last_failures(pod)
+    for name in [pod["metadata"]["name"] for pod in pods if _is_stuck_on_old_revision(live, pod)]:
+        yield f"{name}: Kubernetes does not update it; run `kubectl delete pod {name} --namespace {namespace}`"
+
+
+def _is_over(event: Object, subject: Object) -> bool:
+    """Return whether an object has got past an event's problem. Events stay for an hour."""
+    spec, status = subject["spec"], subject.get("status", {})
+    are_running = ["running" in container["state"] for container in status.get("containerStatuses", [])]
+    match event["reason"]:
+        case "FailedCreate":
+            return bool(status.get("replicas", 0) >= spec.get("replicas", 1))
+        case "FailedScheduling":
+            return "nodeName" in spec
+        case "FailedAttachVolume" | "FailedMount" | "FailedCreatePodSandBox":
+            return any(are_running)
+        case "Failed":  # an injected sidecar may run while our image can't be pulled
+            return bool(are_running) and all(are_running)
+    return False
+
+
+def _last_failures(pod: Object) -> Iterator[str]:
+    """Yield how each container of a pod has failed last, with the last line of its log."""
+    containers = pod.get("status", {}).get("containerStatuses", [])
+    for container in containers:
+        end = container["state"].get("terminated") or container.get("lastState", {}).get("terminated")
+        if end and end["exitCode"]:
+            last_line = end.get("message", "").strip().rpartition("\n")[2]
+            name = pod["metadata"]["name"] + (f" (container {container['name']})" if containers[1:] else "")
+            failure = f"{name} has ended with {end.get('reason', 'Error')} ({end['exitCode']})"
+            yield f"{failure}: {last_line}" if last_line else failure
+
+
+def _is_stuck_on_old_revision(live: Object, pod: Object) -> bool:
+    """Whether Kubernetes fails to replace an unready pod: a StatefulSet's only one, with an older revision.
+
+    Kubernetes 1.35.0 to 1.35.3 leave such a pod (https://github.com/kubernetes/kubernetes/issues/137409). Other
+    versions delete it at once.
+    """
+    newest = live.get("status", {}).get("updateRevision")
+    metadata = pod["metadata"]
+    is_old = newest is not None and metadata["labels"].get("controller-revision-hash") != newest
+    return is_old and live["spec"]["replicas"] == 1 and "deletionTimestamp" not in metadata
+
+
+def _relevance(event: Object) -> int:
+    """Return how well an event explains why a pod is not ready, from 0 (not at all) to 2."""
+    if event["type"] != "Warning":
+        return int(event["reason"] in _WAITING_REASONS)
+    return 1 if _VAGUE_WARNING.match(event["message"]) else 2
+
+
+def is_pulling(cluster: Cluster, live: Object) -> bool:
+    """Whether a pod pulls an image for the first time, which takes long over a slow line.
+
+    Repeated pulls do not count, because they follow a failed one.
+    """
+    last = {_subject_uid(event): (event["reason"], event.get("count")) for event in _events(cluster, live)}
+    return any(last.get(pod["metadata"]["uid"]) == ("Pulling", 1) for pod in _unready(cluster, live))
+
+
+def _unready(cluster: Cluster, live: Object) -> list[Object]:
+    return [
+        pod for pod in cluster.list("v1", "Pod", live["metadata"]["namespace"], _selector(live)) if not is_ready(pod)
+    ]
+
+
+def _selector(live: Object) -> str:
+    return ",".join(f"{key}={value}" for key, value in live["spec"]["selector"]["matchLabels"].items())
+
+
+def _events(cluster: Cluster, live: Object) -> list[Object]:
+    """Return all events in the workload's namespace, the newest last."""
+    listed = cluster.list("v1", "Event", live["metadata"]["namespace"])
+    # The API server leaves out empty fields.
+    events = [{"type": "", "reason": "", "message": "", **event} for event in listed]
+    return sorted(events, key=lambda event: event.get("lastTimestamp") or event.get("eventTime") or "")
+
+
+def _subject_uid(event: Object) -> str:
+    """Return the UID of the object that an event is about. Another pod may have had the same name."""
+    return str(event["involvedObject"].get("uid"))

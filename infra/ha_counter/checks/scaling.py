@@ -1,0 +1,18 @@
+"""The message for a deployment whose etcd was scaled to 0. Neither Pulumi nor the controller scales it up again."""
+
+from ha_counter.kube.cluster import Cluster
+from ha_counter.kube.objects import member_count, stateful_set, volume_claims
+
+
+def problems(cluster: Cluster, namespace: str, flags: str) -> list[str]:
+    """Return the message if etcd is scaled to 0. With `flags`, kubectl reaches the namespace. Raises CommandError."""
+    members = cluster.get(stateful_set(namespace))
+    if members is None or members.get("spec", {}).get("replicas") != 0:
+        return []
+    # All members with a volume must start, even if the config has fewer by now. The controller adds or removes others.
+    claims = volume_claims(cluster, namespace)
+    return [
+        "etcd is scaled to 0, so nothing is counted. To start it, run `kubectl scale statefulset etcd "
+        f"--replicas={member_count(claims) if claims else 1} {flags}`. If the other workloads are scaled to 0, too, "
+        "then run `pulumi up --refresh`"
+    ]

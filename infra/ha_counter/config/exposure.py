@@ -1,0 +1,33 @@
+"""Warnings about settings that leave the count open to more people than they seem to, and about a rehearsal."""
+
+from collections.abc import Iterator
+
+import pulumi
+
+from ha_counter.config.bucket import REHEARSAL_NOTICE
+from ha_counter.config.settings import Settings
+
+
+def warn_about_exposure(settings: Settings) -> None:
+    # All settings are read first, because `resolved` may call this again.
+    for warning in [*exposure_warnings(settings), *([REHEARSAL_NOTICE] if settings["offsite_read_only"] else [])]:
+        pulumi.log.warn(warning)
+
+
+def exposure_warnings(settings: Settings) -> Iterator[str]:
+    """Yield a sentence for each way to the count that needs no token, unless it is what the user has asked for."""
+    if not settings["clients"]:
+        if settings["service_type"] == "LoadBalancer":
+            yield "a LoadBalancer is usually public, and everybody who reaches it can count. Set `clients`"
+        return
+    networks = settings["node_networks"].split(",")
+    if settings["snapshot_volume"] == "server" and any(not each or each.endswith("/0") for each in networks):
+        yield (
+            "every pod reaches the NFS server, and can read and change the snapshots without a token. Set "
+            "`nodeNetworks`, or set `snapshotVolume` to claim"
+        )
+    if not settings["etcd_tls"]:
+        yield (
+            "`etcdTls` is false, so everybody who reaches etcd or a replica's port 8081 can count without a token. "
+            "docs/upgrading.md shows how to change to TLS"
+        )

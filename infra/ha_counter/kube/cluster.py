@@ -1,0 +1,141 @@
+"""The client of Kubernetes, for the program and for all commands.
+
+The program needs one, because Pulumi's provider lists nothing, and fails if an object is missing.
+"""
+
+import json
+from collections.abc import Sequence
+from http import HTTPStatus
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote, urlencode
+
+from urllib3.exceptions import HTTPError
+
+from ha_counter.errors import CommandError
+from ha_counter.kube.connection import Connection
+from ha_counter.kube.kubeconfig import find_context
+
+Object = dict[str, Any]
+
+
+class RefusedError(CommandError):
+    """The API server has answered with this status, and not with success."""
+
+    def __init__(self, message: str, status: int) -> None:
+        super().__init__(message)
+        self.status = status
+
+
+def describe(item: Object) -> str:
+    """Return the kind and the full name of an object, for messages."""
+    metadata = item["metadata"]
+    namespace = metadata.get("namespace")
+    return f"{item['kind']} {namespace}/{metadata['name']}" if namespace else f"{item['kind']} {metadata['name']}"
+
+
+def is_ready(item: Object) -> bool:
+    """Whether a node or a pod says that it is ready."""
+    conditions = item.get("status", {}).get("conditions", [])
+    return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
+
+
+def refusal_reason(status: int, body: bytes) -> str:
+    """Return the message of Kubernetes' `Status`, or the beginning of another server's answer."""
+    try:
+        return str(json.loads(body)["message"])
+    except (ValueError, KeyError, TypeError):
+        return body[:200].decode(errors="replace").strip() or f"status {status}"
+
+
+class Cluster:
+    """The objects of a cluster, whatever their kind. All methods raise CommandError.
+
+    Attributes:
+        context: The context that leads to the cluster.
+    """
+
+    def __init__(self, context: str, kubeconfig: str | Path) -> None:
+        """`context` is "" for the current one. `kubeconfig.py` says what a kubeconfig is."""
+        self.context = find_context(str(kubeconfig), context)
+        self._connection = Connection(self.context)
+        self._kinds: dict[str, dict[str, Object]] = {}
+
+    def get(self, wanted: Object) -> Object | None:
+        """Return the live object of the same kind and name, or None."""
+        return self.find(self.path_of(wanted), describe(wanted))
+
+    def list(self, api_version: str, kind: str, namespace: str | None = None, selector: str = "") -> list[Object]:
+        """Return the objects of one kind."""
+        query = f"?{urlencode({'labelSelector': selector})}" if selector else ""
+        path = self._collection(api_version, kind, namespace) + query
+        items = self.request("GET", path, f"{kind}: can't be listed")["items"]
+        return [{"apiVersion": api_version, "kind": kind, **item} for item in items or ()]
+
+    def list_if_permitted(self, api_version: str, kind: str) -> Sequence[Object] | None:
+        """Return the objects of a cluster-scoped kind, or None if the account may not list them."""
+        try:
+            return self.list(api_version, kind)
+        except RefusedError as error:
+            if error.status == HTTPStatus.FORBIDDEN:
+                return None
+            raise
+
+    def can_i(self, **attributes: str) -> bool:
+        """Return whether the account may make a request with these attributes, as `kubectl auth can-i` does."""
+        path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
+        review = self.request("POST", path, "The account's permissions", {"spec": {"resourceAttributes": attributes}})
+        return bool(review["status"]["allowed"])
+
+    def patch(self, item: Object, changes: Object, manager: str) -> None:
+        """Change some fields of the live object. None removes a field (a JSON merge patch, RFC 7386)."""
+        path = f"{self.path_of(item)}?{urlencode({'fieldManager': manager})}"
+        self.request("PATCH", path, describe(item), changes, "application/merge-patch+json")
+
+    def path_of(self, item: Object) -> str:
+        metadata = item["metadata"]
+        collection = self._collection(item["apiVersion"], item["kind"], metadata.get("namespace"))
+        return f"{collection}/{quote(metadata['name'], safe=':')}"
+
+    def find(self, path: str, subject: str) -> Object | None:
+        """Return the answer to a GET request, or None if there is no such thing."""
+        try:
+            return self.request("GET", path, subject)
+        except RefusedError as error:
+            if error.status == HTTPStatus.NOT_FOUND:
+                return None
+            raise
+
+    def request(
+        self, method: str, path: str, subject: str, body: Object | None = None, content_type: str = "application/json"
+    ) -> Object:
+        """Return the answer to a request. The texts of errors begin with `subject`."""
+        try:
+            content = None if body is None else json.dumps(body).encode()
+            status, answer = self._connection.request(method, path, content, content_type)
+            if status < HTTPStatus.MULTIPLE_CHOICES:
+                return dict(json.loads(answer))
+        except (HTTPError, ValueError) as error:
+            server, reason = self._connection.server, getattr(error, "reason", error)
+            raise CommandError(f"{subject}: the API server {server} does not answer: {reason}") from error
+        if status == HTTPStatus.UNAUTHORIZED:
+            raise RefusedError(f"{self.context}: the cluster refuses the login; log in again", status)
+        raise RefusedError(f"{subject}: {refusal_reason(status, answer)}", status)
+
+    def kinds(self, api_version: str) -> dict[str, Object]:
+        """Return the descriptions of an API group's kinds, by name. No other group is asked, as it may be broken."""
+        if api_version not in self._kinds:
+            listed = self.find(_group_path(api_version), str(self.context)) or {"resources": []}
+            self._kinds[api_version] = {each["kind"]: each for each in listed["resources"] if "/" not in each["name"]}
+        return self._kinds[api_version]
+
+    def _collection(self, api_version: str, kind: str, namespace: str | None) -> str:
+        resource = self.kinds(api_version).get(kind)
+        if resource is None:
+            raise CommandError(f"{self.context}: the cluster has no kind {api_version} {kind}")
+        scope = f"/namespaces/{quote(namespace, safe='')}" if namespace and resource["namespaced"] else ""
+        return f"{_group_path(api_version)}{scope}/{resource['name']}"
+
+
+def _group_path(api_version: str) -> str:
+    return f"/apis/{api_version}" if "/" in api_version else f"/api/{api_version}"

@@ -1,0 +1,179 @@
+"""The connection to an API server, with the certificates, the login and the proxy that kubectl would use.
+
+Kubernetes' Python client only logs in. Its own requests ignore impersonation, and its WebSockets drop such headers.
+"""
+
+import socket
+import ssl
+from contextlib import suppress
+from ipaddress import ip_address
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote, unquote, urlsplit
+
+import socks
+import urllib3
+import websocket
+from requests.utils import get_environ_proxies
+from urllib3.contrib.socks import SOCKSProxyManager
+
+from ha_counter.errors import CommandError
+from ha_counter.kube.kubeconfig import Context, Fields
+from ha_counter.kube.login_plugin import LoginPlugin
+
+# Seconds. A connection may be dead, as after this machine was asleep. Webhooks may take ten seconds to answer.
+CONNECT_TIMEOUT = 5.0
+ANSWER_TIMEOUT = 30.0
+
+# Connections that stay open, for the threads of the built-in engine.
+_POOL_SIZE = 16
+
+# A user with one of these needs no plugin.
+_LOGIN_FIELDS = {"token", "tokenFile", "username", "client-certificate", "client-certificate-data"}
+
+
+class Connection:
+    """Sends requests as a context's user. Safe for use by many threads."""
+
+    def __init__(self, context: Context) -> None:
+        """Log in. Raises CommandError."""
+        self.server = str(context.cluster["server"]).rstrip("/")
+        if "://" not in self.server:
+            self.server = f"http://{self.server}"
+        self._impersonation = _impersonation(context.user)
+        # kubectl sends no credentials without TLS.
+        self._user = context.user if self.server.startswith("https:") else {}
+        needs_plugin = "exec" in self._user and not self._user.keys() & _LOGIN_FIELDS
+        self._plugin = LoginPlugin(self._user["exec"], context.cluster) if needs_plugin else None
+        self._server_name = context.cluster.get("tls-server-name")
+        try:
+            self._proxy = urlsplit(context.cluster.get("proxy-url") or _proxy_from_environment(self.server))
+            self._login = _log_in(context, self.server, self._plugin.credentials() if self._plugin else self._user)
+            self._tls = _tls_context(self._login)
+            self._pool = self._new_pool()
+        except Exception as error:
+            raise CommandError(f"{context} can't be used: {error}") from error
+
+    def request(self, method: str, path: str, body: bytes | None, content_type: str) -> tuple[int, bytes]:
+        """Return the response's status and body. Raises urllib3's HTTPError."""
+        headers = urllib3.HTTPHeaderDict({"Accept": "application/json", "Content-Type": content_type})
+        for name, value in self._headers():
+            headers.add(name, value.encode().decode("latin-1"))  # so that it is sent as UTF-8
+        timeout = urllib3.Timeout(connect=CONNECT_TIMEOUT, read=ANSWER_TIMEOUT)
+        response = self._pool.request(method, self.server + path, body=body, headers=headers, timeout=timeout)
+        return response.status, response.data
+
+    def open_websocket(self, path: str) -> websocket.WebSocket:
+        """Return a WebSocket with Kubernetes' channels, and no timeout. Raises WebSocketException and OSError."""
+        headers = [*self._headers(), ("Sec-WebSocket-Protocol", "v4.channel.k8s.io")]
+        connection = websocket.create_connection(
+            f"ws{self.server.removeprefix('http')}{path}",
+            timeout=CONNECT_TIMEOUT,
+            header=[f"{name}: {value}" for name, value in headers],
+            sslopt={"context": self._tls, "server_hostname": self._server_name},
+            redirect_limit=0,
+            socket=self._connect_through_socks() if self._has_socks_proxy else None,
+            http_proxy_host=self._proxy.hostname,
+            http_proxy_port=self._proxy.port or 80,
+            http_proxy_auth=self._proxy_login(),
+            http_no_proxy=["-" if self._proxy.hostname else "*"],  # otherwise it would ask the environment
+        )
+        connection.settimeout(None)
+        return connection
+
+    def _headers(self) -> list[tuple[str, str]]:
+        """Return who the user is. Tokens are renewed when they expire, in their file or by their plugin."""
+        logins = [self._login.get_api_key_with_prefix(key) for key in [*self._login.api_key]]
+        if self._plugin and (token := self._plugin.credentials().get("token")):
+            logins = [f"Bearer {token}"]
+        if "tokenFile" in self._user:
+            with suppress(OSError):
+                logins = [f"Bearer {Path(self._user['tokenFile']).read_text(encoding='utf-8')}"]
+        return [*(("Authorization", login.strip()) for login in logins[:1]), *self._impersonation]
+
+    @property
+    def _has_socks_proxy(self) -> bool:
+        return self._proxy.scheme in ("socks5", "socks5h")
+
+    def _connect_through_socks(self) -> socket.socket:
+        """Return a connection to the API server. websocket-client would need a second SOCKS library for this."""
+        server, (user, password) = urlsplit(self.server), self._proxy_login() or (None, None)
+        has_tls = server.scheme == "https"
+        connection: socket.socket = socks.create_connection(
+            (server.hostname, server.port or (443 if has_tls else 80)),
+            CONNECT_TIMEOUT,
+            proxy_type=socks.SOCKS5,
+            proxy_addr=self._proxy.hostname,
+            proxy_port=self._proxy.port,
+            proxy_username=user,
+            proxy_password=password,
+        )
+        if has_tls:
+            return self._tls.wrap_socket(connection, server_hostname=self._server_name or server.hostname)
+        return connection
+
+    def _proxy_login(self) -> tuple[str, str] | None:
+        return (unquote(self._proxy.username), unquote(self._proxy.password or "")) if self._proxy.username else None
+
+    def _new_pool(self) -> urllib3.PoolManager:
+        options: dict[str, Any] = {"maxsize": _POOL_SIZE, "ssl_context": self._tls, "cert_reqs": self._tls.verify_mode}
+        if self._server_name:
+            options["server_hostname"] = self._server_name
+        if not self._proxy.hostname:
+            return urllib3.PoolManager(**options)
+        login = self._proxy_login()
+        if self._has_socks_proxy:
+            # With socks5h, the proxy resolves the server's name, as it does for kubectl. Only a bastion may know it.
+            url = f"socks5h://{self._proxy.netloc.rpartition('@')[2]}"
+            return SOCKSProxyManager(url, *(login or (None, None)), **options)
+        headers = urllib3.make_headers(proxy_basic_auth=login and ":".join(login))
+        return urllib3.ProxyManager(self._proxy.geturl(), proxy_headers=headers, **options)
+
+
+def _log_in(context: Context, server: str, user: Fields) -> Any:  # noqa: ANN401 - the client has no types
+    """Return the Python client's configuration, with the user's token and the files of all certificates."""
+    from kubernetes.client import Configuration  # only here: it takes a second
+    from kubernetes.config.kube_config import KubeConfigLoader
+
+    user = {key: value for key, value in user.items() if key != "exec"}
+    only_context = {
+        "contexts": [{"name": "only", "context": {"cluster": "only", "user": "only"}}],
+        "clusters": [{"name": "only", "cluster": context.cluster | {"server": server}}],
+        "users": [{"name": "only", "user": user}],
+    }
+    login = Configuration()
+    KubeConfigLoader(only_context, "only", config_persister=context.save_user).load_and_set(login)
+    return login
+
+
+def _tls_context(login: Any) -> ssl.SSLContext:  # noqa: ANN401
+    tls = ssl.create_default_context(cafile=login.ssl_ca_cert)
+    # app/controller/kubernetes_api.py explains the first flag. Go also trusts an authority that is not a root.
+    tls.verify_flags = tls.verify_flags & ~ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN
+    if not login.verify_ssl:
+        tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+        urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
+    if login.cert_file:
+        tls.load_cert_chain(login.cert_file, login.key_file)
+    return tls
+
+
+def _impersonation(user: Fields) -> list[tuple[str, str]]:
+    """Return the headers with which the user acts as somebody else."""
+    values = {
+        "User": [user["as"]] if "as" in user else [],
+        "Uid": [user["as-uid"]] if "as-uid" in user else [],
+        "Group": user.get("as-groups", []),
+        **{f"Extra-{quote(key, safe='')}": extras for key, extras in user.get("as-user-extra", {}).items()},
+    }
+    return [(f"Impersonate-{name}", str(value)) for name, listed in values.items() for value in listed]
+
+
+def _proxy_from_environment(server: str) -> str:
+    """Return the proxy's URL, or "". None is used for this machine, where clusters of kind and minikube are."""
+    url = urlsplit(server)
+    with suppress(ValueError):  # a name is not an address
+        if url.hostname == "localhost" or ip_address(url.hostname or "").is_loopback:
+            return ""
+    proxy = get_environ_proxies(server).get(url.scheme, "")
+    return f"http://{proxy}" if proxy and "://" not in proxy else proxy

@@ -1,0 +1,69 @@
+"""The live objects of a deployment, as the program's checks and the command `ha-counter` read them."""
+
+import re
+
+from ha_counter.kube.cluster import Cluster, Object
+
+# The label of all objects that the program makes, and of their pods.
+PART_OF = {"app.kubernetes.io/part-of": "ha-counter"}
+PART_OF_SELECTOR = "app.kubernetes.io/part-of=ha-counter"
+
+_API_VERSIONS = {
+    **dict.fromkeys(("Deployment", "StatefulSet"), "apps/v1"),
+    **dict.fromkeys(("Role", "RoleBinding"), "rbac.authorization.k8s.io/v1"),
+}
+
+
+def named(kind: str, namespace: str, name: str) -> Object:
+    """Return an object that has nothing but its name."""
+    metadata = {"namespace": namespace, "name": str(name)} if namespace else {"name": name}
+    return {"apiVersion": _API_VERSIONS.get(kind, "v1"), "kind": kind, "metadata": metadata}
+
+
+def namespace_object(name: str) -> Object:
+    return named("Namespace", "", name)
+
+
+def record_object(namespace: str) -> Object:
+    """Return the ConfigMap with the controller's decisions and people's manual requests, but without its data."""
+    return named("ConfigMap", namespace, "etcd-cluster")
+
+
+def stateful_set(namespace: str) -> Object:
+    """Return the StatefulSet of etcd's members, but without its spec."""
+    return named("StatefulSet", namespace, "etcd")
+
+
+def members_config(namespace: str) -> Object:
+    """Return the ConfigMap with the number of members and their addresses, but without its data."""
+    return named("ConfigMap", namespace, "etcd-config")
+
+
+def selector_of(workload: str) -> str:
+    """Return the selector of one of our workloads. Others in the namespace may have workloads of the same name."""
+    return f"app.kubernetes.io/name={workload},{PART_OF_SELECTOR}"
+
+
+def is_part_of_counter(live: Object | None) -> bool:
+    """Return whether an object exists, and was made by this program, with whichever stack."""
+    return live is not None and PART_OF.items() <= live["metadata"].get("labels", {}).items()
+
+
+def volume_claims(cluster: Cluster, namespace: str | None, workload: str = "etcd") -> list[Object]:
+    """Return the volume claims of etcd's members, or of another workload, by number. They outlive their stack."""
+    claims = cluster.list("v1", "PersistentVolumeClaim", namespace, f"app.kubernetes.io/name={workload}")
+    return sorted(
+        (claim for claim in claims if re.fullmatch(rf"data-{workload}-\d+", claim["metadata"]["name"])), key=_number
+    )
+
+
+def member_count(claims: list[Object]) -> int:
+    """Return how many members had these volumes.
+
+    The number of members is always odd. So if the last volume has an odd number, the one after it was lost.
+    """
+    return (_number(claims[-1]) + 1) | 1
+
+
+def _number(claim: Object) -> int:
+    return int(claim["metadata"]["name"].rpartition("-")[2])

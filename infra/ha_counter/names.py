@@ -1,0 +1,48 @@
+"""The names and ports of the workloads."""
+
+from collections.abc import Mapping
+from enum import StrEnum
+
+from ha_counter.config.settings import MAX_MEMBERS
+from ha_counter.kube.objects import PART_OF
+
+# The members' names, which are also their Services', in the order of their pods.
+MEMBER_NAMES = [f"etcd{ordinal}" for ordinal in range(MAX_MEMBERS)]
+
+
+class Workload(StrEnum):
+    """The workloads, by their names in the cluster."""
+
+    COUNTER = "counter"
+    ETCD = "etcd"
+    CONTROLLER = "etcd-controller"
+    BACKUP = "etcd-backup"
+    NFS = "nfs"
+
+    @property
+    def image(self) -> str:
+        """The Dockerfile's target. The workload's settings begin with it, too."""
+        return self.name.lower()
+
+    @property
+    def selector(self) -> dict[str, str]:
+        """The selector of the workload's Deployment or StatefulSet, which can't be changed later.
+
+        Pods of others may have this label, too. These two kinds leave them alone, because they have other owners.
+        """
+        return {"app.kubernetes.io/name": self.value}
+
+    @property
+    def own_pods(self) -> dict[str, str]:
+        """The labels by which everything else selects the workload's pods, and no pods of others."""
+        return {**self.selector, **PART_OF}
+
+
+# The containers' ports, by their names.
+PORTS: Mapping[Workload, Mapping[str, int]] = {
+    Workload.COUNTER: {"http": 8080, "peer": 8081, "metrics": 8082},
+    Workload.ETCD: {"client": 2379, "peer": 2380, "metrics": 2381},
+    Workload.CONTROLLER: {"http": 8080, "metrics": 8082},
+    Workload.BACKUP: {"http": 8080, "metrics": 8082},
+    Workload.NFS: {"nfs": 2049},
+}

@@ -1,0 +1,168 @@
+"""Backup: the Deployment that saves etcd's snapshots, and the Service by which members ask for them."""
+
+import base64
+
+import pulumi
+from pulumi_kubernetes.apps import v1 as apps
+from pulumi_kubernetes.core import v1 as core
+from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
+
+from ha_counter.checks.ownership import own_name
+from ha_counter.config.settings import Settings, parse_quantity
+from ha_counter.names import PORTS, Workload
+from ha_counter.resources.endpoints import Endpoints
+from ha_counter.resources.pods import env_from_cpu_limit, env_from_pod, http_probe, pod_template, tcp_probe
+from ha_counter.resources.shared import SharedArgs, labels
+from ha_counter.resources.workloads import (
+    AWAIT_ROLLOUT,
+    SINGLE_POD_UPDATE,
+    SKIP_AWAIT,
+    rollout_timeouts,
+    service_ports,
+    volume_claim,
+)
+
+_LABELS = labels(Workload.BACKUP, "backup")
+_PORTS = PORTS[Workload.BACKUP]
+
+# Bytes. GKE Autopilot denies pods that request more than 10 GiB of ephemeral storage.
+_MAX_SCRATCH_REQUEST = 9 * 1024**3
+
+
+class Backup(pulumi.ComponentResource):
+    """Saves etcd's snapshots. It also serves while etcd is down, because members ask it for data before their first
+    start.
+
+    Attributes:
+        service: The Service, which Pulumi creates once backup is ready.
+        url: The URL at which members and the controller reach it.
+    """
+
+    def __init__(self, shared: SharedArgs, endpoints: Endpoints, claim: pulumi.Input[str]) -> None:
+        """`claim` is the name of the claim to the snapshots' volume."""
+        super().__init__("ha-counter:index:Backup", "backup", None, shared.opts)
+        self.url = shared.url(Workload.BACKUP, _PORTS["http"])
+        access_keys = _make_access_keys(shared, self) if shared.settings["offsite_url"] else None
+        deployment = apps.Deployment(
+            Workload.BACKUP,
+            metadata=shared.metadata(_LABELS, Workload.BACKUP, AWAIT_ROLLOUT),
+            spec=apps.DeploymentSpecArgs(
+                replicas=1,
+                selector=LabelSelectorArgs(match_labels=Workload.BACKUP.selector),
+                # Two backups may run at once for some seconds. Each of them writes a journal of its own.
+                strategy=SINGLE_POD_UPDATE,
+                progress_deadline_seconds=120,
+                template=shared.resolved(lambda plain: _pods(plain, endpoints, claim, access_keys)),
+            ),
+            opts=pulumi.ResourceOptions(parent=self, custom_timeouts=rollout_timeouts()),
+        )
+        self.service = core.Service(
+            Workload.BACKUP,
+            metadata=shared.metadata(_LABELS, Workload.BACKUP),
+            spec=core.ServiceSpecArgs(selector=Workload.BACKUP.own_pods, ports=service_ports(**_PORTS)),
+            opts=pulumi.ResourceOptions(parent=self, depends_on=[deployment]),
+        )
+        self.register_outputs({})
+
+
+def make_claim(shared: SharedArgs) -> pulumi.Output[str]:
+    """Claim a volume for the snapshots, and return the claim's name. Like the members' volumes, it outlives the stack.
+
+    The claim is named as a StatefulSet would name it, because `make destroy` recognizes our claims by their names.
+    """
+    settings = shared.settings
+    claim = core.PersistentVolumeClaim(
+        "snapshot-claim",
+        # Pulumi must not wait for the volume: many StorageClasses create it only when a pod needs it.
+        metadata=shared.metadata(_LABELS, f"data-{Workload.BACKUP}-0", SKIP_AWAIT),
+        spec=volume_claim(settings["snapshot_storage"], settings["snapshot_storage_class"]).spec,
+        opts=shared.retained,
+    )
+    return claim.metadata.name
+
+
+def _make_access_keys(shared: SharedArgs, parent: pulumi.Resource) -> core.Secret:
+    """Declare the Secret with the bucket's keys."""
+
+    def encoded(key: pulumi.Input[str]) -> pulumi.Output[str]:
+        return pulumi.Output.secret(key).apply(lambda text: base64.b64encode(text.encode()).decode())
+
+    return core.Secret(
+        "offsite",
+        metadata=shared.metadata(_LABELS),
+        data={
+            "access-key-id": encoded(shared.settings["offsite_access_key_id"]),
+            "secret-access-key": encoded(shared.settings["offsite_secret_access_key"]),
+        },
+        opts=pulumi.ResourceOptions(parent=parent),
+    )
+
+
+def _bucket_variables(settings: Settings, access_keys: core.Secret) -> dict[str, str | core.EnvVarSourceArgs]:
+    def from_secret(key: str) -> core.EnvVarSourceArgs:
+        return core.EnvVarSourceArgs(secret_key_ref=core.SecretKeySelectorArgs(name=access_keys.metadata.name, key=key))
+
+    texts = {
+        "OFFSITE_URL": settings["offsite_url"],
+        "OFFSITE_ENDPOINT": settings["offsite_endpoint"],
+        "OFFSITE_REGION": settings["offsite_region"],
+        "OFFSITE_AUTHORITY": settings["offsite_authority"],
+        "OFFSITE_OWNER": own_name(),
+        "OFFSITE_FORMER_OWNER": settings["offsite_former_owner"],
+        "OFFSITE_READ_ONLY": "true" if settings["offsite_read_only"] else "",
+    }
+    return {
+        **{name: text for name, text in texts.items() if text},
+        "OFFSITE_ACCESS_KEY_ID": from_secret("access-key-id"),
+        "OFFSITE_SECRET_ACCESS_KEY": from_secret("secret-access-key"),
+    }
+
+
+def _restart_with(access_keys: core.Secret) -> dict[str, pulumi.Output[str]]:
+    """Return an annotation that changes with the Secret, because a pod reads its variables only when it starts.
+
+    It is not a hash of the keys, against which everybody who sees the pod could test guesses.
+    """
+    return {"ha-counter/offsite-keys": access_keys.metadata.resource_version.apply(lambda version: version or "1")}
+
+
+def _pods(
+    shared: SharedArgs, endpoints: Endpoints, claim: pulumi.Input[str], access_keys: core.Secret | None
+) -> core.PodTemplateSpecArgs:
+    volume_size = int(parse_quantity(shared.settings["etcd_storage"]))
+    snapshots = core.PersistentVolumeClaimVolumeSourceArgs(claim_name=claim)
+    return pod_template(
+        shared,
+        Workload.BACKUP,
+        labels=_LABELS,
+        annotations={**endpoints.annotation, **(_restart_with(access_keys) if access_keys else {})},
+        env={
+            "MY_POD_NAME": env_from_pod("metadata.name"),
+            "MY_POD_NAMESPACE": env_from_pod("metadata.namespace"),
+            "MY_POD_IP": env_from_pod("status.podIP"),
+            "ETCD_ENDPOINTS": endpoints.env_source,
+            "SNAPSHOTS_DIR": "/snapshots",
+            "SCRATCH_DIR": "/scratch",
+            "SNAPSHOT_INTERVAL": str(shared.settings["snapshot_interval"]),
+            "PORT": str(_PORTS["http"]),
+            "METRICS_PORT": str(_PORTS["metrics"]),
+            "LOG_LEVEL": shared.settings["backup_log_level"],
+            # For the etcd that opens an upload or makes an export.
+            "GOMAXPROCS": env_from_cpu_limit(),
+            "GOMEMLIMIT": str(int(parse_quantity(shared.settings["backup_memory_limit"]) * 4 / 10)),
+            **(_bucket_variables(shared.settings, access_keys) if access_keys else {}),
+        },
+        mounts={"snapshots": "/snapshots"},
+        volumes=[core.VolumeArgs(name="snapshots", persistent_volume_claim=snapshots)],
+        # Room for four copies of the data: an upload takes two, the etcd that opens it one, and the last export stays.
+        scratch={"/scratch": str(volume_size * 4)},
+        # GKE Autopilot lowers the limit to the request. A database fills a quarter of its volume at most, and the etcd
+        # that opens a copy needs 128 MiB for its Raft log.
+        scratch_request=min(volume_size + int(parse_quantity("128Mi")), _MAX_SCRATCH_REQUEST),
+        # Neither probe depends on etcd or the volume. Backup serves without them, and a restart would not bring them
+        # back.
+        readiness=http_probe("/healthz", every=3, failures=3, timeout=3),
+        liveness=tcp_probe(),
+        grace_seconds=30,
+        has_fast_failover=True,
+    )

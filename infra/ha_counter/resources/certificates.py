@@ -1,0 +1,134 @@
+"""The system's own certificate authorities, and a certificate for each workload that others connect to."""
+
+import base64
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import pulumi
+import pulumi_tls as tls
+from pulumi_kubernetes.core import v1 as core
+from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
+
+from ha_counter.config.settings import Settings, needed_images
+from ha_counter.names import MEMBER_NAMES, Workload
+from ha_counter.resources.shared import labels
+
+# The etcd user that each certificate identifies. `root` may do everything, so people in a member's pod may, too.
+_USERS = {
+    Workload.ETCD: "root",
+    Workload.COUNTER: "counter",
+    Workload.CONTROLLER: "controller",
+    Workload.BACKUP: "backup",
+}
+
+# Of authorities and certificates alike, so no certificate ends before its authority. A shorter life would protect
+# against nothing, because Pulumi renews a certificate with the same key. `make rotate` replaces the keys.
+_VALIDITY_HOURS = 10 * 365 * 24
+
+
+@dataclass(frozen=True)
+class _Authority:
+    key: tls.PrivateKey
+    certificate: tls.SelfSignedCert
+
+
+class Certificates(pulumi.ComponentResource):
+    """Certificates, each in a Secret of its own, which no other workload mounts.
+
+    Pulumi generates the Secrets' names in the cluster, so a new certificate gets a new Secret, and pods roll to it.
+
+    Attributes:
+        secret_names: The Secrets' names, by workload.
+    """
+
+    def __init__(self, settings: Settings, namespace: pulumi.Input[str], opts: pulumi.ResourceOptions) -> None:
+        super().__init__("ha-counter:index:Certificates", "certificates", None, opts)
+        # The first authority signs certificates, and pods trust all of them.
+        numbers = settings["etcd_authorities"].split(",")
+        hook = pulumi.ResourceHook("authorities", check_authority_change, pulumi.ResourceHookOptions(on_dry_run=True))
+        stash = pulumi.Stash(
+            "authorities",
+            input=",".join(numbers),
+            opts=pulumi.ResourceOptions(parent=self, hooks=pulumi.ResourceHookBinding(before_update=[hook])),
+        )
+        authorities = [self._authority(number, stash) for number in numbers]
+        self.secret_names = {
+            workload: self._secret(workload, namespace, numbers[0], authorities)
+            for workload in _USERS
+            if workload.image in needed_images(settings["snapshot_volume"])
+        }
+        self.register_outputs({})
+
+    def _authority(self, number: str, stash: pulumi.Stash) -> _Authority:
+        name = f"authority-{number}"
+        key = self._key(name)
+        certificate = tls.SelfSignedCert(
+            name,
+            private_key_pem=key.private_key_pem,
+            is_ca_certificate=True,
+            set_subject_key_id=True,
+            subject=tls.SelfSignedCertSubjectArgs(common_name=f"ha-counter authority {number}"),
+            allowed_uses=["cert_signing", "crl_signing"],
+            validity_period_hours=_VALIDITY_HOURS,
+            opts=pulumi.ResourceOptions(parent=self, depends_on=[stash]),
+        )
+        return _Authority(key, certificate)
+
+    def _secret(
+        self, workload: Workload, namespace: pulumi.Input[str], signer: str, authorities: Sequence[_Authority]
+    ) -> pulumi.Output[str]:
+        # With a new authority, the workload also gets a new key.
+        key = self._key(f"{workload}-{signer}")
+        content = {
+            "tls.crt": self._certificate(workload, key, authorities[0]).cert_pem,
+            "tls.key": key.private_key_pem_pkcs8,
+            "ca.crt": pulumi.Output.concat(*(authority.certificate.cert_pem for authority in authorities)),
+        }
+        secret = core.Secret(
+            f"{workload}-tls",
+            metadata=ObjectMetaArgs(namespace=namespace, labels=labels(workload, "certificate")),
+            type="kubernetes.io/tls",
+            data={file: _secret_data(text) for file, text in content.items()},
+            opts=pulumi.ResourceOptions(parent=self),
+        )
+        return secret.metadata.name
+
+    def _certificate(self, workload: Workload, key: tls.PrivateKey, authority: _Authority) -> tls.LocallySignedCert:
+        # Clients also reach members by their IP addresses, and expect the name `etcd` in the certificate.
+        is_member = workload is Workload.ETCD
+        request = tls.CertRequest(
+            workload,
+            private_key_pem=key.private_key_pem,
+            subject=tls.CertRequestSubjectArgs(common_name=_USERS[workload]),
+            dns_names=[workload, *(["etcd-client", *MEMBER_NAMES, "localhost"] if is_member else [])],
+            ip_addresses=["127.0.0.1"] if is_member else None,
+            opts=pulumi.ResourceOptions(parent=self),
+        )
+        return tls.LocallySignedCert(
+            workload,
+            cert_request_pem=request.cert_request_pem,
+            ca_private_key_pem=authority.key.private_key_pem,
+            ca_cert_pem=authority.certificate.cert_pem,
+            # Every workload is both a server and a client.
+            allowed_uses=["digital_signature", "server_auth", "client_auth"],
+            validity_period_hours=_VALIDITY_HOURS,
+            opts=pulumi.ResourceOptions(parent=self),
+        )
+
+    def _key(self, name: str) -> tls.PrivateKey:
+        return tls.PrivateKey(name, algorithm="ECDSA", ecdsa_curve="P256", opts=pulumi.ResourceOptions(parent=self))
+
+
+def check_authority_change(change: pulumi.ResourceHookArgs) -> None:
+    """Raise ValueError if old and new pods would not accept each other's certificates."""
+    before, after = (str((inputs or {})["input"]).split(",") for inputs in (change.old_inputs, change.new_inputs))
+    if before[0] not in after or after[0] not in before:
+        raise ValueError(
+            f"etcdAuthorities is {','.join(after)!r}, but was {','.join(before)!r}: pods would not trust each other; "
+            "set it back, and change it in the three steps of docs/security.md#certificates"
+        )
+
+
+def _secret_data(text: pulumi.Output[str]) -> pulumi.Output[str]:
+    """Return the text in base64, as Secrets require it."""
+    return pulumi.Output.secret(text.apply(lambda pem: base64.b64encode(pem.encode()).decode()))

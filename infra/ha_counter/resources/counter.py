@@ -1,0 +1,114 @@
+"""The counter: a Deployment, and the Service through which clients reach it."""
+
+import json
+
+import pulumi
+from pulumi_kubernetes.apps import v1 as apps
+from pulumi_kubernetes.core import v1 as core
+from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
+
+from ha_counter.names import PORTS, Workload
+from ha_counter.resources.endpoints import Endpoints
+from ha_counter.resources.etcd import EtcdCluster, database_room
+from ha_counter.resources.pods import env_from_pod, http_probe, pod_template
+from ha_counter.resources.shared import SharedArgs, labels
+from ha_counter.resources.spread import spread_replicas
+from ha_counter.resources.workloads import AWAIT_ROLLOUT, SKIP_AWAIT, make_disruption_budget, rollout_timeouts
+
+_LABELS = labels(Workload.COUNTER, "api")
+_PORTS = PORTS[Workload.COUNTER]
+
+# The port on which `ha-counter status` reads without a token. Only the pod reaches it, so it is not among its ports.
+_LOOPBACK_PORT = 8083
+
+
+class Counter(pulumi.ComponentResource):
+    """The counter's replicas and their Service.
+
+    Attributes:
+        node_port: The port that answers on every node, or 0 if there is none.
+        url: The address for clients in the cluster.
+    """
+
+    def __init__(self, shared: SharedArgs, endpoints: Endpoints, etcd: EtcdCluster) -> None:
+        super().__init__("ha-counter:index:Counter", "counter", None, shared.opts)
+        self.deployment = apps.Deployment(
+            "counter-deployment",
+            metadata=shared.metadata(_LABELS, "counter-deployment", AWAIT_ROLLOUT),
+            spec=apps.DeploymentSpecArgs(
+                replicas=shared.settings["counter_replicas"],
+                selector=LabelSelectorArgs(match_labels=Workload.COUNTER.selector),
+                # A new pod must be ready before an old one goes.
+                strategy=apps.DeploymentStrategyArgs(
+                    type="RollingUpdate",
+                    rolling_update=apps.RollingUpdateDeploymentArgs(max_unavailable=0, max_surge=1),
+                ),
+                progress_deadline_seconds=120,
+                template=shared.resolved(lambda plain: _pods(plain, endpoints)),
+            ),
+            # Replicas are not ready without etcd. They start after it, so a failed rollout means that they have a
+            # problem themselves.
+            opts=pulumi.ResourceOptions(
+                parent=self,
+                depends_on=[etcd.stateful_set],
+                custom_timeouts=rollout_timeouts(shared.settings["counter_replicas"]),
+            ),
+        )
+        make_disruption_budget(shared, Workload.COUNTER, _LABELS, self)
+        annotations = shared.resolved(lambda plain: {**plain.settings["service_annotations"], **SKIP_AWAIT})
+        service = core.Service(
+            "svc-counter",
+            metadata=shared.metadata(_LABELS, "svc-counter", annotations),
+            spec=shared.resolved(_service),
+            opts=pulumi.ResourceOptions(parent=self),
+        )
+        self.node_port = service.spec.ports[0].node_port.apply(lambda port: port or 0)
+        self.url = pulumi.Output.format("http://{}.{}.svc:{}", service.metadata.name, shared.namespace, _PORTS["http"])
+        self.register_outputs({"node_port": self.node_port, "url": self.url})
+
+
+def _service(shared: SharedArgs) -> core.ServiceSpecArgs:
+    service_type = shared.settings["service_type"]
+    node_port = None if service_type == "ClusterIP" else shared.settings["node_port"]
+    return core.ServiceSpecArgs(
+        type=service_type,
+        selector=Workload.COUNTER.own_pods,
+        ports=[core.ServicePortArgs(name="http", port=_PORTS["http"], target_port="http", node_port=node_port)],
+    )
+
+
+def _pods(shared: SharedArgs, endpoints: Endpoints) -> core.PodTemplateSpecArgs:
+    # The clients are part of the pods' template, so the replicas are replaced when they change.
+    clients = shared.settings["clients"]
+    access = {"COUNTER_CLIENTS": json.dumps(clients, sort_keys=True), "LOOPBACK_PORT": str(_LOOPBACK_PORT)}
+    return pod_template(
+        shared,
+        Workload.COUNTER,
+        labels=_LABELS,
+        annotations=endpoints.annotation,
+        args=["--require-tokens"] if clients else [],
+        env={
+            "MY_POD_NAME": env_from_pod("metadata.name"),
+            "MY_POD_NAMESPACE": env_from_pod("metadata.namespace"),
+            "MY_NODE_NAME": env_from_pod("spec.nodeName"),
+            "MY_POD_IP": env_from_pod("status.podIP"),
+            "ETCD_ENDPOINTS": endpoints.env_source,
+            "CONTROLLER_STATUS_URL": f"http://{Workload.CONTROLLER}:8082",
+            "BACKUP_STATUS_URL": f"http://{Workload.BACKUP}:8082" if "backup" in shared.images else "",
+            "DATABASE_ROOM": str(database_room(shared.settings)),
+            "KEY_RETENTION": str(shared.settings["key_retention"]),
+            "LOG_LEVEL": shared.settings["counter_log_level"],
+            **(access if clients else {}),
+        },
+        # Clients don't use the port of the probes. Otherwise an overloaded replica would be restarted or get no more
+        # requests, which would overload the others.
+        # Readiness depends on etcd: the program answers within 2 s, with 503 if etcd does not answer.
+        readiness=http_probe("/healthz", every=3, failures=2, timeout=3),
+        # Liveness does not depend on etcd, which a restart would not repair. It fails when the loop that serves clients
+        # hangs.
+        liveness=http_probe("/livez", every=10, failures=6, timeout=5),
+        # Kubernetes asks the program to exit only after this delay, when nodes have stopped sending it requests.
+        pre_stop=core.LifecycleHandlerArgs(sleep=core.SleepActionArgs(seconds=5)),
+        grace_seconds=45,
+        spread=spread_replicas(shared.settings),
+    )

@@ -1,0 +1,166 @@
+"""The etcd cluster: one StatefulSet, a Service for each member and one for them all."""
+
+import pulumi
+from pulumi_kubernetes.apps import v1 as apps
+from pulumi_kubernetes.core import v1 as core
+from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
+
+from ha_counter.config.settings import Settings, parse_quantity
+from ha_counter.names import MEMBER_NAMES, PORTS, Workload
+from ha_counter.resources.backup import Backup
+from ha_counter.resources.controller import Controller
+from ha_counter.resources.pods import TLS_FOLDER, env_from_cpu_limit, env_from_pod, http_probe, pod_template
+from ha_counter.resources.shared import SharedArgs, labels
+from ha_counter.resources.spread import spread_members
+from ha_counter.resources.update_strategy import migration_hooks
+from ha_counter.resources.workloads import (
+    AWAIT_ROLLOUT_UNLESS_STOPPED,
+    SKIP_AWAIT,
+    make_disruption_budget,
+    rollout_timeouts,
+    service_ports,
+    volume_claim,
+)
+
+_LABELS = labels(Workload.ETCD, "database")
+_PORTS = PORTS[Workload.ETCD]
+
+# Seconds that a member has to stop: up to 60 until the others are a quorum without it, 8 for a snapshot, and the rest
+# for etcd itself.
+_GRACE_SECONDS = 120
+
+
+class EtcdCluster(pulumi.ComponentResource):
+    """An etcd cluster inside Kubernetes.
+
+    Member N is pod `etcd-N`; the others and all clients know it as `etcdN`, the name of its Service.
+
+    Attributes:
+        stateful_set: The StatefulSet. Pulumi is done with it once all members are updated and ready.
+    """
+
+    def __init__(self, shared: SharedArgs, controller: Controller, backup: Backup | None) -> None:
+        super().__init__("ha-counter:index:EtcdCluster", "etcd", None, shared.opts)
+        self._shared = shared
+        # The first is the headless Service that a StatefulSet must name. The others are for the members, as many as
+        # there may ever be: a surplus member must stay reachable until etcd has removed it.
+        services = [self._service("etcd"), *(self._service(name, pod) for pod, name in enumerate(MEMBER_NAMES))]
+        self.stateful_set = apps.StatefulSet(
+            "etcd",
+            metadata=shared.metadata(_LABELS, "etcd", AWAIT_ROLLOUT_UNLESS_STOPPED),
+            # Kubernetes can't change service_name, pod_management_policy, selector and volume_claim_templates later:
+            # the whole StatefulSet would have to be replaced, which is an outage.
+            spec=apps.StatefulSetSpecArgs(
+                service_name="etcd",
+                # OrderedReady would never get past the first pod, which is not ready without the others.
+                pod_management_policy="Parallel",
+                # The controller replaces outdated pods (app/controller/rollout.py). Kubernetes 1.37 would replace all
+                # that are not ready at once, and none is ready while the quorum is lost for a moment.
+                update_strategy=apps.StatefulSetUpdateStrategyArgs(type="OnDelete"),
+                # Only the initial number: later the controller scales the StatefulSet.
+                replicas=shared.settings["etcd_members"],
+                selector=LabelSelectorArgs(match_labels=Workload.ETCD.selector),
+                template=shared.resolved(lambda plain: _pods(plain, controller, backup)),
+                volume_claim_templates=[
+                    volume_claim(shared.settings["etcd_storage"], shared.settings["etcd_storage_class"])
+                ],
+            ),
+            opts=pulumi.ResourceOptions(
+                parent=self,
+                depends_on=[
+                    # Without the Services, a member's first DNS query for the others fails, and DNS caches that for a
+                    # while.
+                    *services,
+                    # A member without data waits for the controller's answer. It also waits for backup, which is not
+                    # listed here, because an update must reach the members even if backup can't run.
+                    controller.service,
+                ],
+                ignore_changes=["spec.replicas"],
+                hooks=migration_hooks(shared.settings),
+                custom_timeouts=rollout_timeouts(shared.settings["etcd_members"], max_stop_seconds=_GRACE_SECONDS),
+            ),
+        )
+        core.Service(
+            "etcd-client",
+            metadata=shared.metadata(_LABELS, "etcd-client", SKIP_AWAIT),
+            # With all labels, because Gatekeeper's `uniqueserviceselector` denies the selector that `etcd` has.
+            spec=core.ServiceSpecArgs(selector=_LABELS, ports=service_ports(client=_PORTS["client"])),
+            opts=pulumi.ResourceOptions(parent=self),
+        )
+        make_disruption_budget(shared, Workload.ETCD, _LABELS, self)
+        self.register_outputs({})
+
+    def _service(self, name: str, pod: int | None = None) -> core.Service:
+        """Declare the Service of a pod. Without `pod`, declare the headless one, which gives each pod a DNS name."""
+        selector = Workload.ETCD.own_pods
+        if pod is not None:
+            selector = {**selector, "statefulset.kubernetes.io/pod-name": f"etcd-{pod}"}
+        return core.Service(
+            name,
+            metadata=self._shared.metadata(_LABELS, name, SKIP_AWAIT),
+            spec=core.ServiceSpecArgs(
+                cluster_ip="None" if pod is None else None,
+                selector=selector,
+                # Members must find one another to form a cluster, and are ready only when they have formed it.
+                publish_not_ready_addresses=True,
+                ports=service_ports(client=_PORTS["client"], peer=_PORTS["peer"]),
+            ),
+            opts=pulumi.ResourceOptions(parent=self),
+        )
+
+
+def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> core.PodTemplateSpecArgs:
+    tls_files = {"CACERT": "ca.crt", "CERT": "tls.crt", "KEY": "tls.key"} if shared.tls_secrets else {}
+    return pod_template(
+        shared,
+        Workload.ETCD,
+        labels=_LABELS,
+        env={
+            "MY_POD_NAME": env_from_pod("metadata.name"),
+            "MY_POD_UID": env_from_pod("metadata.uid"),
+            "CONTROLLER_URL": controller.url,
+            "BACKUP_URL": backup.url if backup else "",
+            # Not the volume's root, which belongs to whoever created the volume.
+            "DATA_DIR": "/var/lib/etcd/data",
+            "GOMAXPROCS": env_from_cpu_limit(),
+            # Without it, Go's heap grows to twice the memory that is in use, even beyond the container's limit.
+            "GOMEMLIMIT": str(int(parse_quantity(shared.settings["etcd_memory_limit"]) * 9 / 10)),
+            "QUOTA": str(quota(shared.settings)),
+            # For people who use etcdctl in the container.
+            **{f"ETCDCTL_{option}": f"{TLS_FOLDER}/{file}" for option, file in tls_files.items()},
+        },
+        mounts={"data": "/var/lib/etcd"},
+        # /livez succeeds without a quorum, too: restarting a member that lost the others would only make things worse.
+        # A member with much data takes minutes to start. Before that, it may wait for the controller's order, or for a
+        # person's decision.
+        startup=http_probe("/livez", every=1, failures=24 * 60 * 60, timeout=5),
+        # A healthy member on a busy disk may need more than the default timeout of 1 s.
+        liveness=http_probe("/livez", every=10, failures=30, timeout=5),
+        readiness=http_probe("/readyz", every=3, failures=3, timeout=5),
+        # The member serves until the others are a quorum without it. If it is the leader, it then asks backup for a
+        # snapshot.
+        pre_stop=core.LifecycleHandlerArgs(exec_=core.ExecActionArgs(command=["python", "-m", "member.pre_stop"])),
+        grace_seconds=_GRACE_SECONDS,
+        spread=spread_members(shared.settings),
+    )
+
+
+def quota(settings: Settings) -> int:
+    """Return etcd's quota in bytes. With a larger database, etcd accepts no writes.
+
+    The quota is a quarter of the volume, because the Raft log, a Raft snapshot and, during defragmentation, a second
+    copy of the database must fit, too. etcd recommends at most 8 GiB (https://etcd.io/docs/v3.6/dev-guide/limit/).
+    """
+    return int(min(parse_quantity(settings["etcd_storage"]) / 4, parse_quantity("8Gi")))
+
+
+def database_room(settings: Settings) -> int:
+    """Return how many bytes of the database may be in use before increments with a new key, or of a new counter, are
+    rejected.
+
+    That is 60% of the quota, because revisions of the totals and partly free pages need the rest. It is also at most
+    20% of the memory: a key's result takes 83 bytes in the database, but 205 bytes of a member's heap (measured), and
+    if more than half of the memory is live, the garbage collector takes all processors. Slow clients may use a
+    quarter more (app/counter/room.py).
+    """
+    return min(quota(settings) * 6 // 10, int(parse_quantity(settings["etcd_memory_limit"]) / 5))

@@ -1,0 +1,117 @@
+"""The guard for the settings that can't change while a stack is deployed."""
+
+from collections.abc import Mapping, Sequence
+from functools import partial
+
+import pulumi
+
+from ha_counter.checks.inspection import Inspection
+from ha_counter.config.settings import Settings, as_text, config_key, volume_size_problems
+from ha_counter.kube.kubeconfig import command_flags
+
+# The settings that can't change while a stack is deployed, each with the reason.
+_FIXED = {
+    "context": "a stack stays in its cluster",
+    "namespace": "in another one the count would restart",
+    "etcdTls": "the members' URLs depend on it; docs/upgrading.md shows how to move to TLS",
+    "etcdStorage": "Kubernetes does not change the volumes of a StatefulSet",
+    "etcdStorageClass": "Kubernetes does not change the volumes of a StatefulSet",
+    "snapshotStorage": "the snapshots' volume is made only once",
+    "snapshotStorageClass": "the snapshots' volume is made only once",
+}
+
+_MEMBER_VOLUME_KEYS = {"etcdStorage", "etcdStorageClass"}
+
+
+def verified_context(
+    settings: Settings, inspection: pulumi.Output[Inspection], parent: pulumi.Resource | None
+) -> pulumi.Output[str]:
+    """Return the kubeconfig's context to deploy to, once it is certain that no fixed setting has changed.
+
+    Everything that is deployed needs the context, and so waits for this check. The stack remembers the values of its
+    first deployment in a `Stash`, which keeps its first value until the stack is destroyed, and is known in previews.
+    (Other ways don't work: `protect` would also refuse to destroy the stack, and the stack's own outputs, read through
+    a `StackReference`, change even if the run was refused.)
+
+    When the output is resolved, raises pulumi.RunError if a fixed setting of a live stack has changed.
+    """
+    values = {config_key(name): value for name, value in settings.items()}
+    # The texts wait for the inspection, so that a stack remembers no value that it refuses.
+    texts = pulumi.Output.all(inspection, pulumi.Output.all(**{key: values[key] for key in _FIXED})).apply(
+        lambda both: {key: as_text(value) for key, value in both[1].items()}
+    )
+    # The settings of the snapshots' volume are remembered separately, because a stack may get that volume later.
+    snapshot_keys = [key for key in _FIXED if key.startswith("snapshot")]
+    stashed_keys = {"fixed-settings": [key for key in _FIXED if key not in snapshot_keys]}
+    if settings["snapshot_volume"] == "server":
+        stashed_keys["fixed-snapshot-settings"] = snapshot_keys
+    elif settings["snapshot_volume"] == "claim" and not settings["snapshot_claim"]:
+        stashed_keys["fixed-claim-settings"] = snapshot_keys
+
+    async def refuse_for_new_stack(args: pulumi.ResourceHookArgs) -> None:
+        """Raise ValueError if the kubeconfig lacks the context, volumes are too small, or the namespace is taken.
+
+        Otherwise, the stack would remember the wrong values.
+        """
+        known_texts, inspected = await texts.future(), await inspection.future()
+        if known_texts is None or inspected is None:
+            return  # in a preview
+        # Only new volumes are checked, because the size of an existing one can't change. The members' volumes exist
+        # if a live stack gets the NFS server later. The snapshots' claim exists if an earlier release has made it.
+        problems = []
+        if args.name == "fixed-settings":
+            problems = [*volume_size_problems(known_texts), *inspected.problems_of_new_stack]
+        elif args.name == "fixed-snapshot-settings":
+            problems = [*volume_size_problems(_only(snapshot_keys, known_texts))]
+        if problems:
+            raise ValueError("\n  ".join(problems))
+
+    hook = pulumi.ResourceHook("context", refuse_for_new_stack, pulumi.ResourceHookOptions(on_dry_run=True))
+    opts = pulumi.ResourceOptions(parent=parent, hooks=pulumi.ResourceHookBinding(before_create=[hook]))
+    stashes: list[pulumi.Stash] = []
+    for name, keys in stashed_keys.items():
+        # The second stash waits for the first, whose hook reports all problems of a new stack at once.
+        after = pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(depends_on=list(stashes)))
+        stashes.append(pulumi.Stash(name, input=texts.apply(partial(_only, keys)), opts=after))
+    stashed = (stash.output for stash in stashes)
+    return pulumi.Output.all(texts, inspection, *stashed).apply(lambda each: _context_if_unchanged(*each))
+
+
+def _only(keys: Sequence[str], texts: Mapping[str, str]) -> dict[str, str]:
+    return {key: texts[key] for key in keys}
+
+
+def _context_if_unchanged(texts: Mapping[str, str], inspection: Inspection, *stashed: Mapping[str, str]) -> str:
+    deployed = {"etcdTls": "false"}  # in stacks that are older than this setting
+    for values in stashed:
+        deployed.update(values)
+    # A stack that was deployed to the current context may name one later, if that leads to its count.
+    if not deployed.get("context") and inspection.has_count:
+        deployed["context"] = texts["context"]
+    changed = [key for key in _FIXED if texts[key] != deployed.get(key, texts[key])]
+    if changed:
+        problems = [
+            f"{key} is {texts[key]!r}: it must stay {deployed[key]!r}, because {_FIXED[key]}" for key in changed
+        ]
+        advice = _advice_for_change(changed, {**texts, **deployed}, texts)
+        raise pulumi.RunError("\n  ".join([f"A live stack can't be changed like this. {advice}", *problems]))
+    return texts["context"]
+
+
+def _advice_for_change(changed: Sequence[str], old: Mapping[str, str], new: Mapping[str, str]) -> str:
+    """Return how to get the new values of fixed settings without losing the count."""
+    old_flags, new_flags = (command_flags(each["context"], each["namespace"]) for each in (old, new))
+    if _MEMBER_VOLUME_KEYS.issuperset(changed):
+        way = (
+            "run `pulumi destroy`, which keeps the volumes, deploy again, and run `ha-counter replace-member N "
+            f"{old_flags}` for each member (docs/operations.md#other-volumes-for-the-members)"
+        )
+    else:
+        way = (
+            f"move it to a new stack with `ha-counter export FILE {old_flags}` and `ha-counter restore --file FILE "
+            f"{new_flags}` (docs/operations.md#moving-to-another-cluster)"
+        )
+    advice = f"Set the old values. To get the new ones and keep the count, {way}."
+    if "context" in changed:
+        advice += ' If the old cluster is lost, follow "The cluster is gone" (docs/recovery.md#the-cluster-is-gone).'
+    return advice

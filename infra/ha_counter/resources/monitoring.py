@@ -1,0 +1,35 @@
+"""Objects for the Prometheus operator (https://prometheus-operator.dev): where the metrics are, and when to alert."""
+
+import pulumi
+import yaml
+from pulumi_kubernetes.apiextensions import CustomResource
+
+from ha_counter.kube.objects import PART_OF
+from ha_counter.resources.shared import SharedArgs, labels
+from ha_counter.source import SOURCE
+
+
+class Monitoring(pulumi.ComponentResource):
+    """A PodMonitor and a PrometheusRule. The cluster must have the operator."""
+
+    def __init__(self, shared: SharedArgs) -> None:
+        super().__init__("ha-counter:index:OperatorObjects", "monitoring", None, shared.opts)
+        specs = {
+            "PodMonitor": {
+                "selector": {"matchLabels": PART_OF},
+                "podMetricsEndpoints": [{"port": "metrics"}],
+                # The alert rules distinguish pods by these labels.
+                "podTargetLabels": ["app.kubernetes.io/name", *PART_OF],
+            },
+            "PrometheusRule": yaml.safe_load((SOURCE / "monitoring" / "rules.yaml").read_text(encoding="utf-8")),
+        }
+        for kind, spec in specs.items():
+            CustomResource(
+                f"ha-counter-{kind.lower()}",
+                api_version="monitoring.coreos.com/v1",
+                kind=kind,
+                metadata=shared.metadata(labels("monitoring", "monitoring"), "ha-counter"),
+                spec=spec,
+                opts=pulumi.ResourceOptions(parent=self),
+            )
+        self.register_outputs({})

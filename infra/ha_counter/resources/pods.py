@@ -1,0 +1,213 @@
+"""The template that the pods of all workloads share, and its parts: environment variables and probes."""
+
+from collections.abc import Mapping, Sequence
+from typing import cast
+
+import pulumi
+from pulumi_kubernetes.core import v1 as core
+from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
+
+from ha_counter.config.node_filter import parse_labels, parse_tolerations
+from ha_counter.config.settings import parse_quantity
+from ha_counter.names import PORTS, Workload
+from ha_counter.resources.shared import SharedArgs
+from ha_counter.resources.spread import Spread
+
+TLS_FOLDER = "/tls"
+
+# The user that the Dockerfile gives its images.
+_USER = 65532
+
+# Ephemeral storage. Besides volumes, containers write only logs. The kubelet keeps 50 MiB of them, but checks that only
+# every 10 s, in which a replica that logs each request writes 20 MiB.
+_LOGS_REQUEST = "64Mi"
+_LOGS_LIMIT = "256Mi"
+
+# Our pods have TLS of their own, and their NetworkPolicies would keep a mesh's proxy from its control plane. So they
+# opt out of Istio's sidecars, of its ambient mode, and of Linkerd.
+_NO_MESH_LABELS = {"sidecar.istio.io/inject": "false", "istio.io/dataplane-mode": "none"}
+_NO_MESH_ANNOTATIONS = {"linkerd.io/inject": "disabled"}
+
+# By default, cluster-autoscaler removes no node with a pod that has an emptyDir. Ours hold nothing that must be kept.
+_SAFE_TO_EVICT = {"cluster-autoscaler.kubernetes.io/safe-to-evict": "true"}
+
+# The settings that the Pod Security Standard `restricted` requires.
+RESTRICTED = core.PodSecurityContextArgs(
+    run_as_non_root=True,
+    run_as_user=_USER,
+    run_as_group=_USER,
+    fs_group=_USER,
+    # Set the volume's permissions only once: later, that would open etcd's data dir to the group, and etcd wants it
+    # closed.
+    fs_group_change_policy="OnRootMismatch",
+    seccomp_profile=core.SeccompProfileArgs(type="RuntimeDefault"),
+)
+
+# The controller and backup are replaced 30 s after their node is lost, not after Kubernetes' five minutes, because
+# members that lost their volumes wait for them.
+_FAST_FAILOVER = [
+    core.TolerationArgs(key=f"node.kubernetes.io/{taint}", operator="Exists", effect="NoExecute", toleration_seconds=30)
+    for taint in ("not-ready", "unreachable")
+]
+
+
+def pod_template(
+    shared: SharedArgs,
+    workload: Workload,
+    *,
+    labels: Mapping[str, str],
+    annotations: Mapping[str, pulumi.Input[str]] = {},  # the pods roll when these change
+    args: Sequence[str] = (),
+    env: Mapping[str, str | core.EnvVarSourceArgs],
+    readiness: core.ProbeArgs,
+    liveness: core.ProbeArgs,
+    startup: core.ProbeArgs | None = None,  # the other probes wait for it
+    pre_stop: core.LifecycleHandlerArgs | None = None,
+    grace_seconds: int,  # `pre_stop` included
+    mounts: Mapping[str, str] = {},  # the paths of volumes, by their names
+    volumes: Sequence[core.VolumeArgs] = (),  # those that no StatefulSet adds
+    scratch: Mapping[str, str] = {},  # the size limits of empty volumes, by their paths
+    scratch_request: int = 0,  # bytes of these that the node must have
+    spread: Spread | None = None,
+    has_fast_failover: bool = False,
+    service_account: pulumi.Input[str] | None = None,  # without one, pods have no access to Kubernetes' API
+    security: core.PodSecurityContextArgs = RESTRICTED,
+    capabilities: Sequence[str] = (),  # those that the container keeps
+) -> core.PodTemplateSpecArgs:
+    """Return the template of a workload's pods, which have one container. The workload determines its image, resources,
+    ports and certificate. Call this in `SharedArgs.resolved`.
+    """
+    quantities = cast(Mapping[str, str], shared.settings)
+    # Kubernetes counts scratch volumes together with the logs.
+    disk_request = str(int(parse_quantity(_LOGS_REQUEST)) + scratch_request) if scratch_request else _LOGS_REQUEST
+    disk_limit = str(int(sum(map(parse_quantity, [_LOGS_LIMIT, *scratch.values()])))) if scratch else _LOGS_LIMIT
+    all_volumes = [*volumes]
+    all_mounts = [core.VolumeMountArgs(name=name, mount_path=path) for name, path in mounts.items()]
+    for path, limit in scratch.items():
+        name = path.strip("/")
+        all_volumes.append(core.VolumeArgs(name=name, empty_dir=core.EmptyDirVolumeSourceArgs(size_limit=limit)))
+        all_mounts.append(core.VolumeMountArgs(name=name, mount_path=path))
+    if workload in shared.tls_secrets:
+        env = {**env, "TLS_DIR": TLS_FOLDER}
+        # Readable for the pod's own group, which is the program's.
+        secret = core.SecretVolumeSourceArgs(secret_name=shared.tls_secrets[workload], default_mode=0o440)
+        all_volumes.append(core.VolumeArgs(name="tls", secret=secret))
+        all_mounts.append(core.VolumeMountArgs(name="tls", mount_path=TLS_FOLDER, read_only=True))
+    container = core.ContainerArgs(
+        name=workload.image,
+        image=shared.images[workload.image],
+        args=[*args] or None,
+        env=[_variable(name, value) for name, value in env.items()] or None,
+        ports=[core.ContainerPortArgs(name=name, container_port=port) for name, port in PORTS[workload].items()],
+        startup_probe=startup,
+        readiness_probe=readiness,
+        liveness_probe=liveness,
+        lifecycle=core.LifecycleArgs(pre_stop=pre_stop) if pre_stop else None,
+        # The pod's status gets the end of the log if the container fails, so that `make up` can say why.
+        termination_message_policy="FallbackToLogsOnError",
+        volume_mounts=all_mounts or None,
+        resources=core.ResourceRequirementsArgs(
+            requests={
+                "cpu": quantities[f"{workload.image}_cpu_request"],
+                "memory": quantities[f"{workload.image}_memory_request"],
+                "ephemeral-storage": disk_request,
+            },
+            limits={
+                "cpu": quantities[f"{workload.image}_cpu_limit"],
+                "memory": quantities[f"{workload.image}_memory_limit"],
+                "ephemeral-storage": disk_limit,
+            },
+        ),
+        security_context=core.SecurityContextArgs(
+            allow_privilege_escalation=False,
+            read_only_root_filesystem=True,
+            capabilities=core.CapabilitiesArgs(drop=["ALL"], add=[*capabilities] or None),
+        ),
+    )
+    tolerations = [*_FAST_FAILOVER] if has_fast_failover else []
+    tolerations += [
+        core.TolerationArgs(
+            key=each["key"], operator=each["operator"], value=each.get("value"), effect=each.get("effect")
+        )
+        for each in parse_tolerations(shared.settings["tolerations"])
+    ]
+    node_labels = parse_labels(shared.settings["node_selector"])
+    return core.PodTemplateSpecArgs(
+        metadata=ObjectMetaArgs(
+            labels={**labels, **_NO_MESH_LABELS},
+            annotations={
+                **annotations,
+                # Otherwise `kubectl exec` and `logs` choose the first container, which may be an injected sidecar.
+                "kubectl.kubernetes.io/default-container": container.name,
+                **_NO_MESH_ANNOTATIONS,
+                **(_SAFE_TO_EVICT if scratch else {}),
+                **_scrape_annotations(shared, workload),
+            },
+        ),
+        spec=core.PodSpecArgs(
+            containers=[container],
+            image_pull_secrets=[core.LocalObjectReferenceArgs(name=name) for name in shared.pull_secrets] or None,
+            topology_spread_constraints=spread.constraints if spread else None,
+            affinity=spread.affinity if spread else None,
+            termination_grace_period_seconds=grace_seconds,
+            node_selector=shared.node_selector.apply(lambda of_images: {**of_images, **node_labels}),
+            volumes=all_volumes or None,
+            tolerations=tolerations or None,
+            priority_class_name=shared.settings["priority_class_name"] or None,
+            security_context=security,
+            service_account_name=service_account,
+            automount_service_account_token=service_account is not None,
+            # Otherwise every Service of the namespace adds variables like ETCD_PORT, which programs take for their
+            # settings.
+            enable_service_links=False,
+        ),
+    )
+
+
+def _variable(name: str, value: str | core.EnvVarSourceArgs) -> core.EnvVarArgs:
+    if isinstance(value, str):
+        return core.EnvVarArgs(name=name, value=value)
+    return core.EnvVarArgs(name=name, value_from=value)
+
+
+def env_from_pod(field: str) -> core.EnvVarSourceArgs:
+    """Return the source of a variable that has the value of one of the pod's fields."""
+    return core.EnvVarSourceArgs(field_ref=core.ObjectFieldSelectorArgs(field_path=field))
+
+
+def env_from_cpu_limit() -> core.EnvVarSourceArgs:
+    """Return the source of a variable that has the container's CPU limit, rounded up. Without it, Go programs would use
+    all of the node's processors.
+    """
+    return core.EnvVarSourceArgs(resource_field_ref=core.ResourceFieldSelectorArgs(resource="limits.cpu", divisor="1"))
+
+
+def http_probe(path: str, *, every: int, failures: int, timeout: int) -> core.ProbeArgs:
+    """Return a probe that requests `path` on the port `metrics` every `every` seconds, and fails after `failures`
+    failed requests in a row.
+    """
+    return core.ProbeArgs(
+        http_get=core.HTTPGetActionArgs(path=path, port="metrics"),
+        period_seconds=every,
+        failure_threshold=failures,
+        timeout_seconds=timeout,
+    )
+
+
+def tcp_probe() -> core.ProbeArgs:
+    """Return a probe that succeeds while the port `http` accepts connections, whatever happens to other services."""
+    return core.ProbeArgs(
+        tcp_socket=core.TCPSocketActionArgs(port="http"), period_seconds=10, failure_threshold=6, timeout_seconds=3
+    )
+
+
+def _scrape_annotations(shared: SharedArgs, workload: Workload) -> dict[str, str]:
+    """Return the annotations by which Prometheus finds a pod's metrics, if the setting `monitoring` asks for them.
+
+    Kubernetes ignores them. The Prometheus configuration of https://github.com/prometheus-community/helm-charts uses
+    them.
+    """
+    port = PORTS[workload].get("metrics")
+    if port is None or shared.settings["monitoring"] != "annotations":
+        return {}
+    return {"prometheus.io/scrape": "true", "prometheus.io/port": str(port), "prometheus.io/path": "/metrics"}

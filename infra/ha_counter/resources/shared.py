@@ -1,0 +1,68 @@
+"""Arguments and labels that all parts of the system share."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import TypeVar
+
+import pulumi
+from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
+
+from ha_counter.config.outputs import resolved
+from ha_counter.config.settings import Settings
+from ha_counter.kube.cluster import Object
+from ha_counter.kube.objects import PART_OF
+from ha_counter.names import Workload
+
+_Result = TypeVar("_Result")
+
+
+@dataclass(frozen=True)
+class SharedArgs:
+    """Arguments that every part needs.
+
+    Attributes:
+        settings: All settings.
+        namespace: The namespace that everything is made in.
+        existing_namespaces: See `Inspection.namespaces`.
+        images: The images' references, by the Dockerfile's targets. A workload without an image is not deployed.
+        node_selector: Labels of the nodes that the images are for.
+        pull_secrets: Names of the Secrets to pull them with, if the registry needs a login.
+        tls_secrets: Names of the Secrets with the workloads' certificates; none without TLS.
+        opts: Options of all resources, with the provider of the cluster.
+        retained: Options of objects that outlive the stack. The next stack takes them over.
+    """
+
+    settings: Settings
+    namespace: pulumi.Input[str]
+    existing_namespaces: pulumi.Output[Mapping[str, Object]]
+    images: Mapping[str, pulumi.Output[str]]
+    node_selector: pulumi.Output[Mapping[str, str]]
+    pull_secrets: Sequence[pulumi.Output[str]]
+    tls_secrets: Mapping[Workload, pulumi.Output[str]]
+    opts: pulumi.ResourceOptions
+    retained: pulumi.ResourceOptions
+
+    def resolved(self, compute: Callable[["SharedArgs"], _Result]) -> "_Result | pulumi.Output[_Result]":
+        """Return what a function computes from these arguments, once the settings that it reads are plain values."""
+        return resolved(self.settings, lambda settings: compute(replace(self, settings=settings)))
+
+    def url(self, host: str, port: int) -> str:
+        """Return the URL at which pods reach a workload or a member."""
+        return f"{'https' if self.tls_secrets else 'http'}://{host}:{port}"
+
+    def metadata(
+        self,
+        labels: Mapping[str, str],
+        name: pulumi.Input[str] | None = None,
+        annotations: pulumi.Input[Mapping[str, str]] | None = None,
+    ) -> ObjectMetaArgs:
+        """Return the metadata of an object in our namespace. Without a name, Pulumi generates one."""
+        return ObjectMetaArgs(namespace=self.namespace, name=name, labels=labels, annotations=annotations)
+
+
+def labels(name: str, component: str) -> dict[str, str]:
+    """Return all labels of an object: the workload that it belongs to, like `etcd`, and that workload's role, like
+    `database`. Kubernetes recommends these keys:
+    https://kubernetes.io/docs/concepts/overview/working-with-objects/common-labels/
+    """
+    return {"app.kubernetes.io/name": name, "app.kubernetes.io/component": component, **PART_OF}

@@ -1,0 +1,61 @@
+"""The migration of the members' StatefulSet from the strategy `RollingUpdate` of earlier releases to `OnDelete`.
+
+These releases named no strategy, so the API server added `rollingUpdate: {partition: 0}`. `OnDelete` forbids that
+field, but server-side apply removes a field only if its own field manager is the only owner.
+"""
+
+from typing import Any
+
+import pulumi
+
+from ha_counter.config.outputs import cluster_address
+from ha_counter.config.settings import Settings
+from ha_counter.kube.cluster import Cluster, describe
+from ha_counter.kube.objects import stateful_set
+
+# The output in which Pulumi's provider names the field manager that applies an object.
+FIELD_MANAGER_OUTPUT = "__fieldManager"
+
+# In the notation of `managedFields`. Kubernetes 1.37 adds `maxUnavailable`, too.
+_STRATEGY_FIELDS: dict[str, Any] = {"f:rollingUpdate": {".": {}, "f:partition": {}, "f:maxUnavailable": {}}}
+
+
+def migration_hooks(settings: Settings) -> pulumi.ResourceHookBinding:
+    """Return hooks that make the program the only owner of the old strategy, so that its next apply removes it.
+
+    They run in previews, too, because the API server would reject a dry run as well. They change only `managedFields`.
+    A patch of the strategy itself would make its author an owner, and `OnDelete` would stay after going back.
+    """
+
+    async def migrate(args: pulumi.ResourceHookArgs) -> None:
+        outputs = args.old_outputs
+        if not outputs or "rollingUpdate" not in outputs["spec"].get("updateStrategy", {}):
+            return
+        if (address := await cluster_address(settings)) is None:
+            return
+        try:
+            _give_strategy_to(outputs[FIELD_MANAGER_OUTPUT], outputs["metadata"]["namespace"], *address)
+        except Exception as error:
+            raise RuntimeError(
+                f"the update strategy of StatefulSet etcd can't be migrated ({error}). "
+                "Type the `kubectl patch` that docs/upgrading.md shows, and then `pulumi up --refresh`"
+            ) from error
+
+    hook = pulumi.ResourceHook("update-strategy", migrate, pulumi.ResourceHookOptions(on_dry_run=True))
+    return pulumi.ResourceHookBinding(before_update=[hook])
+
+
+def _give_strategy_to(manager: str, namespace: str, kubeconfig: str, context: str) -> None:
+    cluster, members = Cluster(context, kubeconfig), stateful_set(namespace)
+    live = cluster.request("GET", cluster.path_of(members), describe(members))
+    entries = live["metadata"].get("managedFields", [])
+    for entry in entries:
+        entry["fieldsV1"].get("f:spec", {}).pop("f:updateStrategy", None)
+    # The provider creates an object under another name, so the manager has no entry until its first update.
+    identity = {"manager": manager, "operation": "Apply"}
+    own_entry = next((entry for entry in entries if identity.items() <= entry.items()), None)
+    if own_entry is None:
+        own_entry = {**identity, "apiVersion": "apps/v1", "fieldsType": "FieldsV1", "fieldsV1": {"f:spec": {}}}
+        entries.append(own_entry)
+    own_entry["fieldsV1"]["f:spec"]["f:updateStrategy"] = _STRATEGY_FIELDS
+    cluster.patch(members, {"metadata": {"managedFields": entries}}, manager)

@@ -1,0 +1,58 @@
+"""The wait for a workload's rollout."""
+
+import time
+from collections.abc import Callable
+
+from ha_counter.checks import rollouts
+from tools.errors import CommandError
+from tools.kube.kube import Kube, Object, describe
+
+# Seconds without any progress after which a rollout counts as failed.
+TIMEOUT = 180.0
+POLL_INTERVAL = 0.3
+
+
+class Progress:
+    """The time of a deployment's last progress.
+
+    All of its workloads share one, because the pods of one may wait for those of another.
+    """
+
+    def __init__(self) -> None:
+        self.note()
+
+    def note(self) -> None:
+        self._last = time.monotonic()
+
+    @property
+    def idle(self) -> float:
+        """The seconds since the last progress."""
+        return time.monotonic() - self._last
+
+
+def wait(kube: Kube, item: Object, report: Callable[[str], None], progress: Progress) -> None:
+    """Wait until all pods of a Deployment or StatefulSet have its newest revision and are ready.
+
+    Objects of other kinds need no waiting. Raises CommandError with the reasons why pods are not ready.
+    """
+    if item["kind"] not in rollouts.KINDS:
+        return
+    progress.note()
+    max_ready = 0
+    while True:
+        live = kube.get(item)
+        if live is None:
+            raise CommandError(f"{describe(item)}: somebody deleted it while it was rolled out")
+        if rollouts.is_rolled_out(live):
+            return
+        ready, idle = rollouts.ready_pods(live), progress.idle
+        state = rollouts.describe_progress(live)
+        # A pod that gets ready again is no progress. There are many events, so they are read only if it takes long.
+        if ready > max_ready or (idle > TIMEOUT / 2 and rollouts.is_pulling(kube, live)):
+            max_ready = max(ready, max_ready)
+            progress.note()
+        elif idle > TIMEOUT:
+            reasons = "; ".join(rollouts.reasons(kube, live)) or "nothing says why; see `kubectl logs`"
+            raise CommandError(f"{describe(item)}: {state}, and no more for {TIMEOUT:.0f} s: {reasons}")
+        report(state)
+        time.sleep(POLL_INTERVAL)
