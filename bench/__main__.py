@@ -37,8 +37,8 @@ from chaos.clients import incrementing
 from chaos.faults import leader
 from chaos.history import answered, examine, longest_gap
 from chaos.system import Pod, System, temporary_system
+from ha_counter.errors import CommandError
 from tools.arguments import Parser
-from tools.errors import CommandError
 from tools.ports import LOCALHOST
 from tools.waiting import wait_for
 

@@ -6,10 +6,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from ha_counter.errors import CommandError
 from local.layout import Layout
 from local.machine import cgroups
 from service.sockets import raise_open_file_limit
-from tools.errors import CommandError
 
 SCRIPT = Path(__file__).with_name("wrk.lua")
 

@@ -21,9 +21,9 @@ from chaos.experiment import CLIENTS, KEYED_CLIENTS, Episode, run_episode
 from chaos.faults import FAULTS
 from chaos.history import answered
 from chaos.system import temporary_system
+from ha_counter.errors import CommandError
 from local.layout import DEFAULT_SIZE, MAX_SIZE, ZONES
 from tools.arguments import Parser
-from tools.errors import CommandError
 
 RESULTS = Path(__file__).parent / "results"
 

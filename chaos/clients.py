@@ -12,7 +12,7 @@ from contextlib import contextmanager
 
 from chaos.history import Answer
 from chaos.system import System
-from tools.errors import CommandError
+from ha_counter.errors import CommandError
 from tools.waiting import TIMEOUT
 
 # Seconds after which a client gives up a request. A replica answers within three, if only with an error.

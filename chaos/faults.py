@@ -12,9 +12,9 @@ from chaos import processes
 from chaos.cluster_loss import MAX_LOST, lose_cluster
 from chaos.damage import lower_total
 from chaos.system import Pod, System
+from ha_counter.errors import CommandError
 from local.layout import Node
 from tools.commands import run
-from tools.errors import CommandError
 from tools.waiting import TIMEOUT, wait_for
 
 # Seconds that it may take to replace all pods or members, one after the other.

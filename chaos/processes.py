@@ -8,8 +8,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from chaos.system import Pod, System
+from ha_counter.errors import CommandError
 from local.machine import cgroups
-from tools.errors import CommandError
 
 
 def kill(system: System, pod: Pod) -> None:

@@ -12,6 +12,8 @@ from typing import Any
 
 import requests
 
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import is_ready
 from ha_counter.kube.objects import is_part_of_counter, selector_of
 from local.cluster import binaries
 from local.garage import Garage
@@ -19,9 +21,7 @@ from local.layout import DEFAULT_SIZE, Layout, find_or_create
 from ops import stack_config
 from ops.target import Target, local_target
 from tools import commands, locks
-from tools.errors import CommandError
 from tools.folders import cache_root
-from tools.kube.kube import is_ready
 from tools.waiting import wait_for
 
 # The number of each workload's pods when all is healthy.

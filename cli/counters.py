@@ -5,8 +5,8 @@ import json
 from cli.deployed.losses import format_name, format_total
 from cli.deployed.totals import Totals, etcdctl, key_of, read_stored, totals_in
 from cli.deployment import Deployment
+from ha_counter.errors import CommandError
 from tools.confirmation import confirm
-from tools.errors import CommandError
 
 
 def print_counters(deployment: Deployment, prefix: str, output_format: str) -> None:

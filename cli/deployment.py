@@ -6,11 +6,11 @@ from dataclasses import dataclass
 from itertools import chain
 from pathlib import Path
 
+from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import RefusedError
 from ha_counter.kube.kubeconfig import is_content
 from ha_counter.kube.objects import members_config, selector_of
 from service.advice import add_flags
-from tools.errors import CommandError
 from tools.kube.kube import Kube
 
 

@@ -11,9 +11,10 @@ from contextlib import suppress
 from cli.deployment import Deployment
 from ha_counter.checks.volume_access import volume_of
 from ha_counter.config.node_filter import Node, NodeFilter
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import Object, is_ready
 from ha_counter.kube.objects import PART_OF_SELECTOR
-from tools.errors import CommandError
-from tools.kube.kube import Kube, Object, is_ready
+from tools.kube.kube import Kube
 
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
 

@@ -9,10 +9,10 @@ from cli.placement import print_warning
 from controller.decision import Rule
 from ha_counter.checks import placement, rollouts
 from ha_counter.config.node_filter import HOSTNAME, ZONE, Node
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import is_ready
 from ha_counter.kube.objects import named, stateful_set
 from tools.confirmation import confirm
-from tools.errors import CommandError
-from tools.kube.kube import is_ready
 from tools.steps import Steps
 from tools.waiting import wait_for
 

@@ -10,9 +10,9 @@ from cli.deployed import losses, totals
 from cli.deployed.backup import backup_client
 from cli.deployed.totals import Totals
 from cli.deployment import Deployment
+from ha_counter.errors import CommandError
 from ha_counter.kube.objects import named
 from tools.confirmation import prompt
-from tools.errors import CommandError
 from tools.steps import Steps
 
 # Seconds. A restore must also work while backup hangs.

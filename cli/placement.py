@@ -5,7 +5,7 @@ from contextlib import suppress
 
 from cli.deployment import Deployment
 from ha_counter.checks import placement
-from tools.errors import CommandError
+from ha_counter.errors import CommandError
 
 
 def problems(deployment: Deployment) -> list[str]:

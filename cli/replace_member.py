@@ -4,8 +4,8 @@ from cli import placement
 from cli.deployed import cluster_record
 from cli.deployment import Deployment
 from controller.record import WITHDRAW_COMMAND, ManualRequest, Wish
+from ha_counter.errors import CommandError
 from tools.confirmation import confirm
-from tools.errors import CommandError
 
 
 def replace(deployment: Deployment, member: int, yes: bool) -> None:

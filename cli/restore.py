@@ -13,9 +13,9 @@ from cli.deployed.backup import backup_client
 from cli.deployed.totals import Totals
 from cli.deployment import Deployment
 from controller.record import ManualRequest, Wish
+from ha_counter.errors import CommandError
 from tools import confirmation
 from tools.confirmation import confirm
-from tools.errors import CommandError
 from tools.kube.pod_http import pods_of
 from tools.steps import Steps
 

@@ -11,8 +11,8 @@ from typing import BinaryIO
 from backup import commands
 from cli.deployed.backup import backup_client
 from cli.deployment import Deployment
+from ha_counter.errors import CommandError
 from tools import files
-from tools.errors import CommandError
 from tools.steps import Steps
 
 

@@ -13,7 +13,7 @@ from cli.deployed.totals import Totals
 from cli.deployment import Deployment
 from ha_counter.checks import scaling
 from ha_counter.config.bucket import REHEARSAL_NOTICE
-from tools.errors import CommandError
+from ha_counter.errors import CommandError
 
 # The named counters whose totals are shown. They share one line.
 _MAX_LISTED = 3

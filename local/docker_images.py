@@ -9,8 +9,8 @@ import docker
 from docker.models.images import Image
 from docker.utils import parse_repository_tag, version_lt
 
+from ha_counter.errors import CommandError
 from tools.commands import run
-from tools.errors import CommandError
 
 # The API of Docker 23, which made buildx the default. Earlier engines have no containerd image store, and keep the
 # classic builder, as their own `docker build` does.

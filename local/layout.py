@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from ipaddress import IPv4Network
 from pathlib import Path
 
+from ha_counter.errors import CommandError
 from tools import files, locks
-from tools.errors import CommandError
 from tools.folders import cache_root
 
 STATE_ROOT = Path("/var/lib/ha-counter")

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import pulumi
 
+from ha_counter.errors import CommandError
 from ha_counter.names import PORTS
 from ha_counter.resources.network_policies import CLIENTS
 from ops import stack_config
@@ -17,7 +18,6 @@ from ops.engine.listing import Listing, list_resources
 from ops.stack_config import PROJECT_FOLDER
 from tools import files
 from tools.arguments import Parser
-from tools.errors import CommandError
 
 # Background and border of each component. The first entry is for all others.
 COLORS = {

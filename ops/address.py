@@ -4,7 +4,7 @@ from contextlib import suppress
 
 import requests
 
-from tools.errors import CommandError
+from ha_counter.errors import CommandError
 from tools.kube.kube import Kube
 from tools.waiting import wait_for
 

@@ -4,11 +4,11 @@ import re
 import shutil
 from pathlib import Path
 
+from ha_counter.errors import CommandError
 from ha_counter.kube.kubeconfig import contexts_of
 from ops.stack_config import PROJECT_FOLDER
 from tools import locks
 from tools.commands import run, run_interactive
-from tools.errors import CommandError
 from tools.folders import user_state_root
 from tools.kube.kube import Kube
 from tools.ports import is_taken

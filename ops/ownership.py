@@ -4,12 +4,12 @@ from dataclasses import replace
 
 from ha_counter.checks.neighbors import describe_foreign_objects
 from ha_counter.checks.ownership import UNKNOWN_OWNER, describe_conflict, find_owner
+from ha_counter.errors import CommandError
 from ha_counter.kube.objects import stateful_set
 from ops.engine.builtin_engine import BuiltinEngine
 from ops.pulumi_cli import PulumiCli
 from ops.stack_config import PROJECT
 from ops.target import Target
-from tools.errors import CommandError
 
 
 def reject_foreign_objects(target: Target) -> None:

@@ -10,13 +10,14 @@ from ha_counter.checks.permissions import describe_missing_namespace, describe_m
 from ha_counter.config.node_filter import parse_filter
 from ha_counter.config.secret_keys import SECRET_KEYS
 from ha_counter.config.settings import from_config
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import is_ready
 from ha_counter.kube.objects import PART_OF_SELECTOR
 from local.docker_images import docker_client, require_builder
 from ops import retained
 from ops.stack_config import ENCRYPTED, PROJECT, StackConfig
 from ops.target import Target
-from tools.errors import CommandError
-from tools.kube.kube import Kube, is_ready
+from tools.kube.kube import Kube
 
 
 def check_config(config: StackConfig) -> None:

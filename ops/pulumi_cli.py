@@ -23,14 +23,15 @@ import docker
 import yaml
 from pulumi.automation import PulumiCommand
 
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import describe
 from local.docker_images import docker_client
 from ops.stack_config import PROJECT, PROJECT_FOLDER, StackConfig, read_stack_file
 from tools import files
 from tools.arguments import Parser
 from tools.commands import run, run_interactive
-from tools.errors import CommandError
 from tools.folders import path_component, user_state_root
-from tools.kube.kube import Kube, delete_and_wait, describe
+from tools.kube.kube import Kube, delete_and_wait
 
 Json = dict[str, Any]
 

@@ -12,12 +12,12 @@ from pathlib import Path
 import yaml
 
 from ha_counter.config.settings import volume_size_problems
+from ha_counter.errors import CommandError
 from ops import stack_config
 from ops.engine.listing import Listing, list_resources
 from ops.engine.program import Json
 from tools import files
 from tools.arguments import Parser
-from tools.errors import CommandError
 
 # Texts that PyYAML would not quote, but that kubectl reads as a number or a boolean: 1234e56, 089, 0o17, y and n.
 _AMBIGUOUS = re.compile(r"[-+]?([0-9_.]+(e[-+]?[0-9]+)?|0[obx][0-9a-f_]+)|[yn]", re.IGNORECASE)

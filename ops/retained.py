@@ -3,11 +3,12 @@
 import json
 
 from ha_counter.checks.ownership import find_owner
+from ha_counter.kube.cluster import Object, describe
 from ha_counter.kube.objects import is_part_of_counter, namespace_object, record_object, volume_claims
 from local.layout import Layout
 from ops.stack_config import StackConfig
 from tools import files
-from tools.kube.kube import Kube, Object, describe
+from tools.kube.kube import Kube
 
 # The field managers of both engines begin with this: that of ops/engine, and the one that infra/ sets for the CLI.
 FIELD_MANAGER_PREFIX = "ha-counter"

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from backup.commands import describe_bucket
 from cli.deployed import backup, cluster_record, losses, replicas, rollouts
+from ha_counter.errors import CommandError
 from ha_counter.kube.objects import members_config, namespace_object, selector_of
 from local.cluster import binaries, cluster, control_plane
 from local.layout import Layout, find_layout
@@ -18,7 +19,6 @@ from ops.target import Target, add_arguments, cluster_of, config_of, target_of
 from ops.welcome import print_welcome
 from tools.arguments import Parser
 from tools.confirmation import confirm
-from tools.errors import CommandError
 from tools.kube.kube import delete_and_wait
 
 FIRST_TIME = (

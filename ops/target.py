@@ -9,6 +9,7 @@ from functools import cached_property
 from docker.context import ContextAPI
 
 from cli.deployment import Deployment
+from ha_counter.errors import CommandError
 from local.layout import DEFAULT_NAME, Layout, existing_layout, find_layout
 from local.machine import daemons
 from ops import pulumi_cli, stack_config
@@ -16,7 +17,6 @@ from ops.engine.builtin_engine import BuiltinEngine
 from ops.kind import KIND_PREFIX
 from ops.pulumi_cli import PulumiCli
 from ops.stack_config import StackConfig
-from tools.errors import CommandError
 from tools.kube.kube import Kube
 
 # The context in Pulumi.kind.yaml.

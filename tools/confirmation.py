@@ -4,7 +4,7 @@ import sys
 from collections.abc import Sequence
 from contextlib import redirect_stdout
 
-from tools.errors import CommandError
+from ha_counter.errors import CommandError
 
 
 def confirm(consequence: str, yes: bool, yes_option: str = "--yes") -> None:

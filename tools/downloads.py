@@ -6,7 +6,7 @@ import urllib.request
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from tools.errors import CommandError
+from ha_counter.errors import CommandError
 
 TIMEOUT = 60.0  # seconds without a byte from the server
 CHUNK_BYTES = 10_000_000  # progress is reported after each chunk

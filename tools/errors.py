@@ -9,7 +9,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from types import TracebackType
 
-from ha_counter.errors import CommandError as CommandError
+from ha_counter.errors import CommandError
 
 _INTERRUPTED = "interrupted; the same command goes on from here"
 

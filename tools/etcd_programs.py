@@ -7,11 +7,12 @@ module uses the standard library only.
 import sys
 from pathlib import Path
 
+from ha_counter.errors import CommandError
 from service import versions
 from tools import go_compiler, go_module
 from tools.arguments import Parser
 from tools.commands import find_installed
-from tools.errors import CommandError, safe_print
+from tools.errors import safe_print
 from tools.go_module import GoModule, Progress
 
 # The first version that has all flags with which members are started.

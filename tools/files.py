@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO
 
+from ha_counter.errors import CommandError
 from service import files
-from tools.errors import CommandError
 
 
 def write(file: Path, content: str, mode: int = 0o666) -> None:

@@ -7,10 +7,10 @@ import zipfile
 from collections.abc import Callable
 from pathlib import Path
 
+from ha_counter.errors import CommandError
 from tools import conda_forge, files, locks
 from tools.commands import find_installed, run
 from tools.downloads import download
-from tools.errors import CommandError
 from tools.folders import cache_root
 
 MIN_VERSION = (1, 26)

@@ -6,9 +6,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from ha_counter.errors import CommandError
 from tools import files, go_compiler, locks
 from tools.commands import run
-from tools.errors import CommandError
 from tools.folders import cache_root
 
 # The programs get no information for debuggers, so the compiler need not produce any.

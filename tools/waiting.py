@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from tools.errors import CommandError
+from ha_counter.errors import CommandError
 
 # Seconds to wait before something counts as failed: long enough for a busy machine.
 TIMEOUT = 300.0

@@ -23,6 +23,7 @@ from chaos.faults import leader
 from chaos.history import answered, examine, longest_gap
 from chaos.system import System
 from cli.deployed import cluster_record
+from ha_counter.errors import CommandError
 from local.cluster import binaries
 from ops.address import answering_address
 from ops.target import add_arguments, target_of
@@ -30,7 +31,6 @@ from ops.welcome import CURL_WITH_TOKEN
 from tools.arguments import Parser
 from tools.commands import run
 from tools.confirmation import confirm
-from tools.errors import CommandError
 from tools.ports import LOCALHOST
 from tools.waiting import wait_for
 from tour.tunnel import tunnel

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from socketserver import BaseRequestHandler, ThreadingTCPServer
 
-from tools.errors import CommandError
+from ha_counter.errors import CommandError
 from tools.kube.kube import Kube
 from tools.kube.pod_http import BLOCK_SIZE, first_pod
 from tools.ports import LOCALHOST

@@ -4,8 +4,8 @@ from functools import partial
 
 from backup import commands
 from backup.commands import TIMEOUT, Call
+from ha_counter.errors import CommandError
 from ha_counter.kube.objects import stateful_set
-from tools.errors import CommandError
 from tools.kube.kube import Kube
 from tools.kube.pod_http import call_workload
 

@@ -12,9 +12,10 @@ from typing import Any
 
 from cli.deployment import Deployment
 from controller.record import ManualRequest, Record, RecordError, Wish, parse_record
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import Object, describe
 from ha_counter.kube.objects import members_config, record_object, stateful_set
-from tools.errors import CommandError
-from tools.kube.kube import Kube, Object, describe
+from tools.kube.kube import Kube
 from tools.kube.pod_http import call_workload
 from tools.steps import Steps
 

@@ -4,8 +4,9 @@ import json
 from contextlib import suppress
 from typing import Any
 
-from tools.errors import CommandError
-from tools.kube.kube import Kube, Object
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import Object
+from tools.kube.kube import Kube
 from tools.kube.pod_http import call_pod, first_pod, pods_of
 from tools.waiting import wait_for
 

@@ -3,8 +3,8 @@
 from contextlib import suppress
 
 from ha_counter.checks import rollouts
+from ha_counter.errors import CommandError
 from ha_counter.kube.objects import PART_OF_SELECTOR
-from tools.errors import CommandError
 from tools.kube.kube import Kube
 
 

@@ -8,7 +8,7 @@ from typing import Any, Literal
 
 from cli.deployed import replicas
 from etcd import keys
-from tools.errors import CommandError
+from ha_counter.errors import CommandError
 from tools.kube.kube import Kube
 from tools.kube.pod_http import first_pod
 

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from ha_counter.errors import CommandError
 from member.addresses import member_name
 from service import versions
 from tools import commands, files
-from tools.errors import CommandError
 from tools.folders import cache_root
 from tools.ports import LOCALHOST, is_taken
 

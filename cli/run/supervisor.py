@@ -27,11 +27,12 @@ from cli.run.program import Program, supervised
 from etcd.endpoints import Endpoint
 from etcd.errors import EtcdUnavailableError
 from etcd.member import MemberClient
+from ha_counter.errors import CommandError
 from ha_counter.source import SOURCE
 from member import command
 from member.addresses import member_name
 from tools import etcd_programs
-from tools.errors import CommandError, safe_print
+from tools.errors import safe_print
 from tools.ports import LOCALHOST, answers_ok, is_taken
 
 # Seconds within which etcd, and then each replica, must answer.

@@ -8,13 +8,14 @@ import sys
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from pathlib import Path
 
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import is_ready
 from local.cluster import binaries, certificates, control_plane, images, network, node, registry
 from local.layout import Layout, find_or_create, locked, release
 from local.machine import cgroups, daemons, host, packages
 from tools import conda_forge, etcd_programs, go_module, locks
-from tools.errors import CommandError
 from tools.folders import cache_root
-from tools.kube.kube import Kube, is_ready
+from tools.kube.kube import Kube
 from tools.steps import Steps
 
 # Bytes that must be free. Kubelets accept no pods while less than 1 GiB is free. The rest is for images, logs and

@@ -1,10 +1,10 @@
 """The cluster's own Docker engine, which builds images, and its registry, from which the nodes pull them."""
 
+from ha_counter.errors import CommandError
 from local.docker_images import docker_client
 from local.layout import Layout
 from local.machine import cgroups, daemons, host
 from tools import files
-from tools.errors import CommandError
 from tools.ports import answers_ok, is_taken
 
 

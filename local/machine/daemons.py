@@ -7,10 +7,10 @@ import shlex
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
+from ha_counter.errors import CommandError
 from local.layout import Layout
 from local.machine import cgroups
 from tools.commands import run
-from tools.errors import CommandError
 from tools.waiting import wait_for
 
 START_TIMEOUT = 120.0

@@ -5,9 +5,9 @@ import shutil
 from collections.abc import Mapping
 from pathlib import Path
 
+from ha_counter.errors import CommandError
 from tools import files
 from tools.commands import run
-from tools.errors import CommandError
 from tools.folders import cache_root
 
 # A file or command that exists if the package is installed -> the package.

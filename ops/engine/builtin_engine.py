@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from ha_counter.checks.ownership import STACK_LABEL
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import describe
 from ops.engine import program
 from ops.engine.certificates import CertificateStore
 from ops.engine.changes import ChangeReport
@@ -18,8 +20,7 @@ from ops.engine.deployer import Deployer
 from ops.engine.objects import owned_objects
 from ops.stack_config import StackConfig
 from tools import files
-from tools.errors import CommandError
-from tools.kube.kube import Kube, delete_and_wait, describe
+from tools.kube.kube import Kube, delete_and_wait
 
 
 @dataclass(frozen=True)

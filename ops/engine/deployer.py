@@ -14,14 +14,15 @@ from dataclasses import dataclass, field
 
 from pulumi.runtime.rpc import UNKNOWN
 
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import Object, describe
 from ha_counter.resources.update_strategy import FIELD_MANAGER_OUTPUT
 from local import docker_images
 from ops.engine import certificates, objects, rollout
 from ops.engine.certificates import CertificateStore
 from ops.engine.changes import ChangeReport, differences
 from ops.engine.program import Json, Resource, ResourceHandler
-from tools.errors import CommandError
-from tools.kube.kube import Kube, Object, delete_and_wait, describe
+from tools.kube.kube import Kube, delete_and_wait
 
 
 @dataclass

@@ -11,8 +11,9 @@ import json
 from pulumi.runtime.rpc import UNKNOWN
 
 from ha_counter.checks.ownership import STACK_LABEL
-from tools.errors import CommandError
-from tools.kube.kube import Kube, Object, describe
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import Object, describe
+from tools.kube.kube import Kube
 
 DEPTH_LABEL = "ha-counter/depth"
 FIELD_MANAGER = "ha-counter-deploy"

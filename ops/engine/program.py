@@ -33,8 +33,9 @@ from pulumi.runtime.rpc import UNKNOWN, _special_output_value_sig, _special_sig_
 from pulumi.runtime.settings import SETTINGS, _get_callbacks, get_root_resource
 from pulumi.runtime.stack import Stack, run_pulumi_func
 
+from ha_counter.errors import CommandError
 from ops.stack_config import ENVIRONMENT, PROJECT, StackConfig
-from tools.errors import CommandError, exit_on_interrupt
+from tools.errors import exit_on_interrupt
 
 Json = dict[str, Any]
 

@@ -4,8 +4,9 @@ import time
 from collections.abc import Callable
 
 from ha_counter.checks import rollouts
-from tools.errors import CommandError
-from tools.kube.kube import Kube, Object, describe
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import Object, describe
+from tools.kube.kube import Kube
 
 # Seconds without any progress after which a rollout counts as failed.
 TIMEOUT = 180.0

@@ -10,7 +10,7 @@ from chaos import __main__ as command
 from chaos.cluster_loss import seconds_lost
 from chaos.experiment import Episode, Measurement, _repeated_invoices
 from chaos.history import Answer
-from tools.errors import CommandError
+from ha_counter.errors import CommandError
 
 
 @pytest.mark.parametrize(

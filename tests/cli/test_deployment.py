@@ -7,12 +7,12 @@ import pytest
 
 from cli.deployment import find_deployment
 from controller.record import ManualRequest, Wish
+from ha_counter.errors import CommandError
 from ha_counter.kube import kubeconfig
 from ha_counter.kube.objects import PART_OF, members_config, stateful_set
 from tests.api_server import eks_server, write_kubeconfig
 from tests.app.fake_http_server import json_answer
 from tests.cli.deployed.fake_deployment import NAMESPACE
-from tools.errors import CommandError
 
 
 def add_deployment(kube, namespace):

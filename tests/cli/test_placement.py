@@ -8,9 +8,9 @@ from cli.deployed.totals import Totals
 from cli.deployment import Deployment
 from ha_counter.checks import placement
 from ha_counter.config.node_filter import HOSTNAME
+from ha_counter.errors import CommandError
 from tests.cli.deployed.fake_deployment import HEALTHY
 from tests.ops.clusters import deployed, node
-from tools.errors import CommandError
 
 ONE_PER_NODE = [{"topologyKey": HOSTNAME, "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}]
 

@@ -3,8 +3,8 @@ import pytest
 from cli.deployed import replicas
 from cli.deployed.totals import Totals
 from cli.status import status_lines
+from ha_counter.errors import CommandError
 from tests.cli.deployed.fake_deployment import HEALTHY, FakeDeployment
-from tools.errors import CommandError
 
 
 @pytest.mark.parametrize(("troubles", "code"), [([], 0), (["etcd-1 is down: 1 of 2 members vote."], 1)])

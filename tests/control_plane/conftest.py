@@ -11,6 +11,7 @@ from kubernetes.config import new_client_from_config
 
 from cli.deployed import backup, cluster_record, replicas
 from controller.kubernetes_api import KubernetesApi
+from ha_counter.errors import CommandError
 from local.cluster import binaries
 from ops import stack as commands
 from ops import stack_config
@@ -25,7 +26,7 @@ from tests.ops.engine.small_programs import run_isolated
 from tests.quick_runs import quick_runs  # noqa: F401
 from tests.time_limit import skip_after
 from tools import conda_forge, etcd_programs
-from tools.errors import CommandError, safe_print
+from tools.errors import safe_print
 from tools.waiting import wait_for
 
 # A namespace can't be emptied within a test's time, so each stack has another one, and another port on all nodes.

@@ -12,9 +12,9 @@ from typing import Any
 from kubernetes import client
 from kubernetes.client.exceptions import ApiException
 
+from ha_counter.kube.cluster import Object, is_ready
 from tests.control_plane.disks import Disks
 from tests.control_plane.nodes import Nodes
-from tools.kube.kube import Object, is_ready
 
 # Seconds between two passes through all pods.
 _INTERVAL = 0.1

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from kubernetes import client
 
 from ha_counter.config.node_filter import ARCHITECTURE, HOSTNAME, ZONE
-from tools.kube.kube import Object
+from ha_counter.kube.cluster import Object
 from tools.waiting import wait_for
 
 MILLICORES, MEBIBYTES = 4000, 16384

@@ -3,9 +3,9 @@
 import pytest
 
 from cli import replace_member
+from ha_counter.errors import CommandError
 from ha_counter.kube.objects import volume_claims
 from ops.engine.builtin_engine import BuiltinEngine
-from tools.errors import CommandError
 
 
 def claims(stack):

@@ -9,7 +9,7 @@ from cli import lost_nodes, move_member
 from cli.deployed import cluster_record
 from cli.placement import problems
 from ha_counter.checks import placement
-from tools.errors import CommandError
+from ha_counter.errors import CommandError
 from tools.waiting import wait_for
 
 WORKLOADS = ("counter", "etcd", "etcd-controller", "etcd-backup", "nfs")

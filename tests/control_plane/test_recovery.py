@@ -5,9 +5,9 @@ import re
 import pytest
 
 from ha_counter.checks.ownership import STACK_LABEL
+from ha_counter.errors import CommandError
 from tests.control_plane.control_plane import CONTEXT
 from tests.docs.pages import ROOT, RUNBOOK, script, steps
-from tools.errors import CommandError
 
 KEPT = ("configmap/etcd-cluster", "pvc/data-etcd-0", "pvc/data-etcd-1", "pvc/data-etcd-2")
 

@@ -13,13 +13,13 @@ import yaml
 
 from cli.status import print_status
 from ha_counter.checks import inspection, watcher
+from ha_counter.errors import CommandError
 from ha_counter.kube.objects import namespace_object
 from ops.engine import rollout
 from tests.control_plane.stack import image
 from tests.infra.configs import dev_config
 from tests.infra.program_run import run_program
 from tools.commands import run
-from tools.errors import CommandError
 from tools.waiting import wait_for
 
 CLIENTS = json.dumps({"shop": {"tokens": [f"sha256:{'ab' * 32}"], "count": ["orders"]}})

@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from chaos.system import System
+from ha_counter.errors import CommandError
 from local.layout import STATE_ROOT, find_layout
 from ops.target import local_target
 from tests.e2e import browser
 from tests.e2e.commands import CHECKOUT, make, run
 from tests.e2e.host import differences, host_state
 from tests.time_limit import skip_after
-from tools.errors import CommandError
 from tools.folders import cache_root
 from tools.waiting import wait_for
 

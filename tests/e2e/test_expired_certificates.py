@@ -4,9 +4,9 @@ import re
 
 import pytest
 
+from ha_counter.errors import CommandError
 from tests.e2e.commands import checkout_of, copy_of_checkout, counting, make, uids
 from tests.e2e.conftest import CLUSTER
-from tools.errors import CommandError
 from tools.waiting import wait_for
 
 pytestmark = pytest.mark.long

@@ -9,12 +9,12 @@ from pulumi.runtime.rpc import unwrap_rpc_secret
 
 from ha_counter.config.bucket import REHEARSAL_NOTICE, parse_endpoint
 from ha_counter.config.settings import add_defaults, config_key
+from ha_counter.errors import CommandError
 from ha_counter.resources.network_policies import _bucket_egress
 from tests.app.identities import Identities
 from tests.infra.component import REQUIRED, problems_of, run_with
 from tests.infra.configs import config_run, dev_config
 from tests.infra.program_run import SECRET, readable_inputs, run_program
-from tools.errors import CommandError
 
 BUCKET = {"offsite_url": "s3://numbers/prod", "offsite_access_key_id": "me", "offsite_secret_access_key": "sesame"}
 

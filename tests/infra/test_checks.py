@@ -6,12 +6,12 @@ import pulumi
 import pytest
 
 from ha_counter.checks.ownership import OWNER_ANNOTATION
+from ha_counter.errors import CommandError
 from ha_counter.kube.objects import record_object
 from tests.infra.configs import FIRST, dev_config
 from tests.infra.program_run import STASH, run_program
 from tests.ops.clusters import cluster, deployed, node, nodes_with
 from tests.tools.in_memory_kube import claim
-from tools.errors import CommandError
 
 KUBECONFIG = json.dumps({"contexts": [{"name": "ha-counter", "context": {}}]})
 NODES = [node(f"node{number}") for number in range(3)]

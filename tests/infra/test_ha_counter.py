@@ -8,11 +8,11 @@ import pytest
 from pulumi.provider.experimental.analyzer import Analyzer
 
 from ha_counter import HaCounter
+from ha_counter.errors import CommandError
 from tests.infra.component import ARGS, run_with
 from tests.infra.configs import dev_config
 from tests.infra.program_run import ROOT, readable_inputs, run_program
 from tests.ops.clusters import cluster, node
-from tools.errors import CommandError
 
 
 def test_component_makes_same_resources_as_program(run, tmp_path):

@@ -3,10 +3,10 @@
 import pulumi
 import pytest
 
+from ha_counter.errors import CommandError
 from ha_counter.resources.certificates import check_authority_change
 from tests.infra.configs import FIRST, dev_config
 from tests.infra.program_run import run_program
-from tools.errors import CommandError
 
 
 def test_first_deployment_remembers_fixed_settings(run):

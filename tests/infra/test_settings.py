@@ -5,10 +5,10 @@ import pulumi
 import pytest
 
 from ha_counter.config.settings import add_defaults
+from ha_counter.errors import CommandError
 from tests.infra.component import problems_of
 from tests.infra.configs import dev_config
 from tests.infra.program_run import run_program
-from tools.errors import CommandError
 
 
 @pytest.mark.parametrize(

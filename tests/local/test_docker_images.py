@@ -1,9 +1,9 @@
 import pytest
 from docker.errors import APIError, BuildError
 
+from ha_counter.errors import CommandError
 from local import docker_images
 from tests.ops.engine.small_programs import CLUSTER, IMAGE, error_of
-from tools.errors import CommandError
 
 NAME = "registry.example.com/web:test"
 

@@ -5,9 +5,9 @@ from unittest.mock import Mock
 
 import pytest
 
+from ha_counter.errors import CommandError
 from local import layout
 from local.layout import MAX_CLUSTERS, Layout, existing_layout, find_layout, find_or_create, locked, release
-from tools.errors import CommandError
 from tools.folders import cache_root, user_state_root
 
 ALL_CLUSTERS = [Layout(f"cluster-{index}", index, layout.MAX_SIZE) for index in range(MAX_CLUSTERS)]

@@ -12,10 +12,10 @@ import pytest
 from backup.metrics import Metrics
 from backup.service import Backup
 from backup.settings import Settings
+from ha_counter.errors import CommandError
 from tests.members.cluster import Cluster
 from tests.members.pausable_replica import SHORT_TIMEOUTS
 from tools import etcd_programs
-from tools.errors import CommandError
 
 
 @pytest.fixture(scope="session")

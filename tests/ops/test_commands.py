@@ -5,6 +5,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from ha_counter.errors import CommandError
 from ha_counter.kube.kubeconfig import find_context
 from local.cluster import cluster
 from local.layout import find_or_create
@@ -17,7 +18,6 @@ from tests.command_fixtures import is_reserved
 from tests.ops.clusters import dev
 from tests.ports import unused_port
 from tests.tools.in_memory_kube import InMemoryKube
-from tools.errors import CommandError
 
 
 @pytest.fixture

@@ -2,8 +2,8 @@
 
 import pytest
 
+from ha_counter.errors import CommandError
 from ops import kind
-from tools.errors import CommandError
 
 
 @pytest.mark.parametrize(("installed", "missing"), [("docker", "kind"), ("kind", "docker")])

@@ -4,12 +4,12 @@ from unittest.mock import Mock
 import pytest
 from docker.errors import APIError
 
+from ha_counter.errors import CommandError
 from ops import stack_config
 from ops.engine.listing import list_resources
 from ops.preflight import check_builder, check_config, check_registry
 from ops.stack_config import ENCRYPTED, ENVIRONMENT
 from tests.ops.clusters import cluster, dev, node, target_in
-from tools.errors import CommandError
 
 
 def test_secret_hash_is_left_to_the_cli(tmp_path, monkeypatch):

@@ -6,9 +6,9 @@ from urllib.error import URLError
 
 import pytest
 
+from ha_counter.errors import CommandError
 from ops import pulumi_cli, stack_config
 from ops.pulumi_cli import PulumiCli
-from tools.errors import CommandError
 
 
 def test_state_is_deleted_whatever_its_suffix(home, monkeypatch):

@@ -12,6 +12,7 @@ import requests
 
 from cli.deployed import backup, cluster_record
 from ha_counter.checks.ownership import OWNER_ANNOTATION, STACK_LABEL
+from ha_counter.errors import CommandError
 from ha_counter.kube.kubeconfig import Context
 from ha_counter.kube.objects import PART_OF, namespace_object, record_object, stateful_set
 from local.cluster import cluster, control_plane
@@ -25,7 +26,6 @@ from tests.cli.deployed.fake_deployment import FakeDeployment
 from tests.local.conftest import is_reserved
 from tests.terminal import answer_questions
 from tests.tools.in_memory_kube import InMemoryKube, claim
-from tools.errors import CommandError
 
 
 @pytest.fixture

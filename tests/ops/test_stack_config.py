@@ -2,10 +2,10 @@ import shutil
 
 import pytest
 
+from ha_counter.errors import CommandError
 from ops import preflight, stack_config
 from ops.stack_config import load
 from tests.docs.pages import ROOT
-from tools.errors import CommandError
 
 PROJECT_FILE = """
 name: ha-counter

@@ -5,10 +5,10 @@ from hashlib import sha256
 
 import pytest
 
+from ha_counter.errors import CommandError
 from local.layout import find_or_create
 from ops import stack_config
 from ops.target import Target, add_arguments, cluster_of, target_of
-from tools.errors import CommandError
 
 
 def arguments(*words):

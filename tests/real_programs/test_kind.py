@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 import yaml
 
+from ha_counter.errors import CommandError
 from ha_counter.kube.kubeconfig import contexts_of
 from ops import kind
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
 from tests.app.identities import Identities
 from tests.ports import unused_port
-from tools.errors import CommandError
 
 NODES = ["try-control-plane", "try-worker", "try-worker2", "try-worker3"]
 

@@ -15,10 +15,10 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
+from ha_counter.errors import CommandError
 from ha_counter.kube.objects import named
 from tests.app.identities import Identities
 from tests.socks_proxy import socks_proxy
-from tools.errors import CommandError
 from tools.kube.kube import Kube
 
 # The answers by the end of their paths. All other requests get 403.

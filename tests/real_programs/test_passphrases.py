@@ -6,8 +6,8 @@ import shlex
 
 import pytest
 
+from ha_counter.errors import CommandError
 from tests.real_programs.pulumi_project import files_below
-from tools.errors import CommandError
 
 PASSPHRASE = "my own words"
 

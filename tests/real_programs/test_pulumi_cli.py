@@ -9,11 +9,11 @@ from unittest.mock import Mock
 import pytest
 import yaml
 
+from ha_counter.errors import CommandError
 from ops import pulumi_cli
 from tests.command_fixtures import is_locked
 from tests.real_programs.pulumi_project import files_below, resource
 from tests.tools.in_memory_kube import InMemoryKube
-from tools.errors import CommandError
 
 TRACKED = b"""# What makes the dev stack special.
 config:

@@ -8,9 +8,10 @@ from collections.abc import Iterator
 from types import SimpleNamespace
 from typing import Any
 
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import Object, describe
 from ha_counter.kube.kubeconfig import Context
-from tools.errors import CommandError
-from tools.kube.kube import Kube, Object, describe
+from tools.kube.kube import Kube
 
 WORKLOADS = ("Deployment", "StatefulSet")
 

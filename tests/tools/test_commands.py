@@ -1,7 +1,7 @@
 import pytest
 
+from ha_counter.errors import CommandError
 from tools.commands import run
-from tools.errors import CommandError
 
 
 def test_run_returns_output():

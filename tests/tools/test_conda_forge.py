@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
+from ha_counter.errors import CommandError
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.ports import unused_port
 from tools import conda_forge
-from tools.errors import CommandError
 from tools.folders import cache_root
 
 if sys.version_info >= (3, 14):

@@ -3,8 +3,8 @@ import stat
 
 import pytest
 
+from ha_counter.errors import CommandError
 from tools import files
-from tools.errors import CommandError
 
 
 def names_in(folder):

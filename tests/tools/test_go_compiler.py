@@ -7,10 +7,10 @@ import zipfile
 
 import pytest
 
+from ha_counter.errors import CommandError
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tools import conda_forge, go_compiler
 from tools.commands import run
-from tools.errors import CommandError
 
 
 @pytest.fixture

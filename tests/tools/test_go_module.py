@@ -2,9 +2,9 @@ from dataclasses import replace
 
 import pytest
 
+from ha_counter.errors import CommandError
 from tools import go_compiler
 from tools.commands import find_installed, run
-from tools.errors import CommandError
 from tools.folders import cache_root
 from tools.go_module import GoModule, build, programs_folder
 

@@ -11,9 +11,9 @@ from urllib.parse import urlencode
 from kubernetes.stream.ws_client import ERROR_CHANNEL, STDERR_CHANNEL, STDOUT_CHANNEL, PortForward
 from websocket import ABNF, WebSocket, WebSocketBadStatusException, WebSocketException
 
+from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Cluster, Object, RefusedError, describe, refusal_reason
 from ha_counter.kube.objects import named
-from tools.errors import CommandError
 from tools.waiting import wait_for
 
 DELETE_TIMEOUT = 180.0  # seconds

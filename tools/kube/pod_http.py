@@ -8,9 +8,10 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import Object, is_ready
 from ha_counter.kube.objects import selector_of
-from tools.errors import CommandError
-from tools.kube.kube import Kube, Object, is_ready
+from tools.kube.kube import Kube
 
 ANSWER_TIMEOUT = 3.0
 BLOCK_SIZE = 1 << 20  # bytes of the body that are read and sent at once

@@ -9,10 +9,10 @@ from waitress import create_server
 
 from backup.api import create_app
 from controller.record import DONE, Record, RequestProgress, encode_record, parse_record
+from ha_counter.errors import CommandError
 from ha_counter.kube.objects import members_config, namespace_object, stateful_set
 from ha_counter.resources.shared import labels
 from tests.tools.in_memory_kube import InMemoryKube
-from tools.errors import CommandError
 
 NAMESPACE = "ha-counter"
 RECORD = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": NAMESPACE, "name": "etcd-cluster"}}

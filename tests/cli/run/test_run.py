@@ -15,9 +15,9 @@ import pytest
 from cli.run.folder import PORTS, first_port, ports_reserved, require_compatible_etcd, require_room
 from cli.run.program import Program, supervised
 from cli.run.supervisor import LOCALHOST, _reaches_replicas, run
+from ha_counter.errors import CommandError
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.ports import unused_port
-from tools.errors import CommandError
 
 
 async def _wait_until(condition):

@@ -8,10 +8,10 @@ import pytest
 from kubernetes.client import Configuration
 from kubernetes.config import load_kube_config
 
+from ha_counter.errors import CommandError
 from local.cluster import certificates, cluster, node, registry
 from local.machine import daemons
 from tools.commands import run
-from tools.errors import CommandError
 
 
 def test_unsupported_machine_gets_advice(monkeypatch):

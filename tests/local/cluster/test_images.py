@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from ha_counter.errors import CommandError
 from local.cluster import images
 from local.cluster.images import BaseImage, base_images, dockerfile_image, in_registry
-from tools.errors import CommandError
 from tools.folders import cache_root
 
 

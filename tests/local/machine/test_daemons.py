@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
+from ha_counter.errors import CommandError
 from local.machine import cgroups, daemons
-from tools.errors import CommandError
 from tools.waiting import wait_for
 
 

@@ -3,8 +3,8 @@ import sys
 
 import pytest
 
+from ha_counter.errors import CommandError
 from local.machine import packages
-from tools.errors import CommandError
 
 
 def test_packages_are_installed_without_their_services(install, tmp_path, monkeypatch):

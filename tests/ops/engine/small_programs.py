@@ -5,7 +5,7 @@ from contextvars import Context
 import pytest
 from pulumi.runtime.settings import SETTINGS
 
-from tools.errors import CommandError
+from ha_counter.errors import CommandError
 
 CLUSTER = """
 import pulumi

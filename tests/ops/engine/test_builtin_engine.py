@@ -5,11 +5,11 @@ from dataclasses import replace
 
 import pytest
 
+from ha_counter.kube.cluster import describe
 from ops import stack_config
 from ops.engine.builtin_engine import BuiltinEngine
 from tests.local.conftest import is_locked
 from tests.ops.engine.small_programs import error_of
-from tools.kube.kube import describe
 
 OPTIONS = {"context": "test", "registry": "registry.example.com", "platform": "linux/amd64"}
 

@@ -6,6 +6,8 @@ import time
 import pytest
 
 from ha_counter.checks.ownership import STACK_LABEL
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import describe
 from ops.engine import rollout
 from ops.engine.builtin_engine import BuiltinEngine
 from ops.engine.objects import DEPTH_LABEL, RETAINED_LABEL
@@ -20,8 +22,6 @@ from tests.ops.engine.small_programs import (
     UNNAMED,
     error_of,
 )
-from tools.errors import CommandError
-from tools.kube.kube import describe
 
 
 def names(kube):

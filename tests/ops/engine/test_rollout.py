@@ -4,10 +4,10 @@ from types import SimpleNamespace
 import pytest
 
 from ha_counter.checks import rollouts
+from ha_counter.errors import CommandError
 from ops.engine import rollout
 from ops.engine.rollout import Progress
 from tests.tools.in_memory_kube import InMemoryKube
-from tools.errors import CommandError
 
 ROLLED_OUT = {"observedGeneration": 2, "replicas": 3, "updatedReplicas": 3, "readyReplicas": 3}
 

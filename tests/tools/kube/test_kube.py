@@ -6,13 +6,14 @@ import socket
 import pytest
 import yaml
 
+from ha_counter.errors import CommandError
 from ha_counter.kube import connection
+from ha_counter.kube.cluster import describe
 from tests.api_server import eks_server, write_kubeconfig
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
 from tests.tools.in_memory_kube import InMemoryKube
 from tools import waiting
-from tools.errors import CommandError
-from tools.kube.kube import Kube, delete_and_wait, describe
+from tools.kube.kube import Kube, delete_and_wait
 
 VERBS = ["create", "delete", "get", "list", "patch"]
 CONFIG_MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "app", "name": "settings"}}

@@ -4,10 +4,10 @@ import json
 
 import pytest
 
+from ha_counter.errors import CommandError
 from ha_counter.kube.objects import PART_OF
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.tools.in_memory_kube import InMemoryKube
-from tools.errors import CommandError
 from tools.kube.pod_http import call_workload
 
 NAMESPACE = "ha-counter"

@@ -8,9 +8,9 @@ import threading
 
 import pytest
 
+from ha_counter.errors import CommandError
 from tests.api_server import write_kubeconfig
 from tests.app.fake_http_server import Answer, FakeHttpServer
-from tools.errors import CommandError
 from tools.kube.kube import Kube
 
 GUID = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"  # RFC 6455
