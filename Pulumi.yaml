@@ -7,8 +7,8 @@ runtime:
     virtualenv: .venv # relative to this file, whatever `main` says
 main: infra/
 
-# All keys. docs/configuration.md says what they mean, infra/ha_counter/config/settings.py what they may be. For Pulumi,
-# all but two are strings, and "" stands for "not set", so that the program can report everything that is wrong at once.
+# All keys. docs/configuration.md says what they mean, and infra/ha_counter/config/keys.py what they may be.
+# For Pulumi, all but two are strings, and "" stands for "not set", so that the program can report all problems at once.
 config:
   context: {type: string, default: ""}
   kubeconfig: {type: string, default: ""}

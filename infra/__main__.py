@@ -2,7 +2,7 @@
 
 import pulumi
 
-from ha_counter.config.settings import from_config
+from ha_counter.config.parsing import from_config
 from ha_counter.system import deploy
 
 # The first CLI that can report its version. (Older ones don't know the key in Pulumi.yaml that would require one.)

@@ -7,9 +7,9 @@ import docker
 import pulumi
 
 from ha_counter.checks.permissions import describe_missing_namespace, describe_missing_permission
+from ha_counter.config.keys import SECRET_KEYS
 from ha_counter.config.node_filter import parse_filter
-from ha_counter.config.secret_keys import SECRET_KEYS
-from ha_counter.config.settings import from_config
+from ha_counter.config.parsing import from_config
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import is_ready
 from ha_counter.kube.objects import PART_OF_SELECTOR
@@ -26,7 +26,7 @@ def check_config(config: StackConfig) -> None:
     Only the Pulumi CLI can read environments and secrets. With these, the program checks the values when it runs.
     """
     encrypted = {key.removeprefix(f"{PROJECT}:") for key, value in config.values.items() if value == ENCRYPTED}
-    if encrypted - set(SECRET_KEYS):  # for these, any text passes the check
+    if encrypted - SECRET_KEYS:  # for these, any text passes the check
         return
     pulumi.runtime.set_all_config(dict(config.values))
     try:

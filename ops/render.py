@@ -11,7 +11,7 @@ from pathlib import Path
 
 import yaml
 
-from ha_counter.config.settings import volume_size_problems
+from ha_counter.config.parsing import volume_size_problems
 from ha_counter.errors import CommandError
 from ops import stack_config
 from ops.engine.listing import Listing, list_resources

@@ -13,7 +13,7 @@ from typing import Any
 
 import yaml
 
-from ha_counter.config.secret_keys import SECRET_KEYS
+from ha_counter.config.keys import SECRET_KEYS
 from ha_counter.errors import CommandError
 from tools import files, locks
 from tools.folders import path_component, user_state_root

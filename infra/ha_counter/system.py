@@ -10,7 +10,8 @@ from ha_counter.checks.watcher import watch
 from ha_counter.config.args import HaCounterArgs
 from ha_counter.config.exposure import warn_about_exposure
 from ha_counter.config.outputs import resolved
-from ha_counter.config.settings import Settings, add_defaults
+from ha_counter.config.parsing import add_defaults
+from ha_counter.config.settings import Settings
 from ha_counter.resources.backup import Backup, make_claim
 from ha_counter.resources.certificates import Certificates
 from ha_counter.resources.controller import Controller

@@ -3,7 +3,7 @@
 import pulumi
 import pytest
 
-from ha_counter.config.settings import add_defaults
+from ha_counter.config.parsing import add_defaults
 from tests.infra.program_run import run_program
 
 ARGS = {"namespace": "ha-counter", "context": "ha-counter", "registry": "localhost:5001", "platform": "linux/amd64"}

@@ -8,7 +8,8 @@ import pytest
 from pulumi.runtime.rpc import unwrap_rpc_secret
 
 from ha_counter.config.bucket import REHEARSAL_NOTICE, parse_endpoint
-from ha_counter.config.settings import add_defaults, config_key
+from ha_counter.config.parsing import add_defaults
+from ha_counter.config.settings import config_key
 from ha_counter.errors import CommandError
 from ha_counter.resources.network_policies import _bucket_egress
 from tests.app.identities import Identities

@@ -7,7 +7,7 @@ import pytest
 
 from counter.http.access import parse_clients, token_hash
 from ha_counter.config.exposure import exposure_warnings
-from ha_counter.config.settings import add_defaults
+from ha_counter.config.parsing import add_defaults
 from ha_counter.errors import CommandError
 from tests.infra.component import REQUIRED, problems_of
 from tests.infra.configs import config_run, dev_config

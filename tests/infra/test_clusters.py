@@ -19,7 +19,7 @@ import yaml
 from ha_counter.checks import prerequisites
 from ha_counter.checks.platform import common_platform
 from ha_counter.config.node_filter import NodeFilter
-from ha_counter.config.settings import parse_quantity
+from ha_counter.config.quantities import parse_quantity
 from ops import stack_config
 from tests.infra.configs import dev_config
 from tests.infra.program_run import ROOT, run_program

@@ -4,7 +4,7 @@ import pytest
 from pulumi.runtime.rpc import unwrap_rpc_secret
 
 from ha_counter.checks.neighbors import fixed_names
-from ha_counter.config.settings import parse_quantity
+from ha_counter.config.quantities import parse_quantity
 from ha_counter.kube.objects import PART_OF
 from ha_counter.resources.etcd import quota
 from tests.docs.pages import blocks

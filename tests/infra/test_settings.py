@@ -3,9 +3,14 @@ from unittest.mock import Mock
 
 import pulumi
 import pytest
+import yaml
 
-from ha_counter.config.settings import add_defaults
+from ha_counter.config.args import HaCounterArgs
+from ha_counter.config.keys import KEYS
+from ha_counter.config.parsing import add_defaults
+from ha_counter.config.settings import Settings, config_key
 from ha_counter.errors import CommandError
+from tests.docs.pages import ROOT
 from tests.infra.component import problems_of
 from tests.infra.configs import dev_config
 from tests.infra.program_run import run_program
@@ -45,6 +50,18 @@ def test_invalid_value_is_rejected_with_allowed_values(name, value, allowed):
 
     key = re.sub("_(.)", lambda match: match[1].upper(), name)
     assert problem.startswith(f"{key} is {str(value)!r}: it must be {allowed}")
+
+
+def test_each_key_has_rule_default_and_types():
+    declared = {
+        "config/keys.py": set(KEYS),
+        "Pulumi.yaml": set(yaml.safe_load((ROOT / "Pulumi.yaml").read_text())["config"]),
+        "Settings": set(map(config_key, Settings.__annotations__)),
+        "HaCounterArgs": set(map(config_key, HaCounterArgs.__annotations__)),
+    }
+    all_keys = set().union(*declared.values())
+
+    assert [f"{place} lacks {key}" for place, keys in declared.items() for key in all_keys - keys] == []
 
 
 def test_values_from_other_languages_are_converted():

@@ -5,7 +5,7 @@ import pytest
 
 from ha_counter.checks import prerequisites
 from ha_counter.config.node_filter import ZONE
-from ha_counter.config.settings import from_config
+from ha_counter.config.parsing import from_config
 from ha_counter.kube.objects import PART_OF, members_config, stateful_set
 from ops import stack_config
 from ops.target import Target

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from ha_counter.config.settings import _parse
+from ha_counter.config.parsing import _parse
 from tests.docs.pages import RUNBOOK, script, steps
 
 PRODUCTION = {

@@ -14,7 +14,8 @@ from ha_counter.checks.neighbors import describe_foreign_objects
 from ha_counter.checks.ownership import UNKNOWN_OWNER, describe_conflict, find_owner, own_name
 from ha_counter.checks.permissions import describe_missing_namespace, describe_missing_permission
 from ha_counter.checks.prerequisites import check_cluster
-from ha_counter.config.settings import Settings
+from ha_counter.config.keys import KEYS
+from ha_counter.config.settings import Settings, config_key
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Cluster, Object
 from ha_counter.kube.kubeconfig import command_flags, contexts_of
@@ -27,13 +28,6 @@ OWN_NAMESPACE = {"pulumi.com/patchFieldManager": "ha-counter"}
 
 # Stands for the metadata of a namespace if the cluster could not be asked for it.
 NOT_ASKED: Object = {"notAsked": True}
-
-# The settings that the checks read. If some are Outputs, the checks wait for these, but not for images or passwords.
-_INSPECTED = (
-    *("context", "kubeconfig", "namespace", "spread", "node_selector", "tolerations", "priority_class_name"),
-    *("node_networks", "image_delivery", "platform", "etcd_members", "etcd_storage_class", "snapshot_volume"),
-    *("snapshot_storage_class", "snapshot_claim", "create_namespace"),
-)
 
 
 @dataclass(frozen=True)
@@ -57,7 +51,8 @@ def inspect_cluster(all_settings: Settings) -> Inspection:
     If the cluster can't be asked, as behind some proxies, there is a warning. Running workloads are still safe then,
     because Pulumi refuses to create objects that exist.
     """
-    settings = cast(Settings, {name: cast(Mapping[str, object], all_settings)[name] for name in _INSPECTED})
+    inspected = [name for name in all_settings if KEYS[config_key(name)].is_inspected]
+    settings = cast(Settings, {name: cast(Mapping[str, object], all_settings)[name] for name in inspected})
     context, namespace = settings["context"], settings["namespace"]
     try:
         contexts = contexts_of(settings["kubeconfig"])

@@ -8,7 +8,8 @@ from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
 
 from ha_counter.checks.ownership import own_name
-from ha_counter.config.settings import Settings, parse_quantity
+from ha_counter.config.quantities import parse_quantity
+from ha_counter.config.settings import Settings
 from ha_counter.names import PORTS, Workload
 from ha_counter.resources.endpoints import Endpoints
 from ha_counter.resources.pods import env_from_cpu_limit, env_from_pod, http_probe, pod_template, tcp_probe

@@ -5,7 +5,8 @@ from pulumi_kubernetes.apps import v1 as apps
 from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
 
-from ha_counter.config.settings import Settings, parse_quantity
+from ha_counter.config.quantities import parse_quantity
+from ha_counter.config.settings import Settings
 from ha_counter.names import MEMBER_NAMES, PORTS, Workload
 from ha_counter.resources.backup import Backup
 from ha_counter.resources.controller import Controller

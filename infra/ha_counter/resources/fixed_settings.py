@@ -6,19 +6,13 @@ from functools import partial
 import pulumi
 
 from ha_counter.checks.inspection import Inspection
-from ha_counter.config.settings import Settings, as_text, config_key, volume_size_problems
+from ha_counter.config.keys import KEYS
+from ha_counter.config.parsing import volume_size_problems
+from ha_counter.config.rules import as_text
+from ha_counter.config.settings import Settings, config_key
 from ha_counter.kube.kubeconfig import command_flags
 
-# The settings that can't change while a stack is deployed, each with the reason.
-_FIXED = {
-    "context": "a stack stays in its cluster",
-    "namespace": "in another one the count would restart",
-    "etcdTls": "the members' URLs depend on it; docs/upgrading.md shows how to move to TLS",
-    "etcdStorage": "Kubernetes does not change the volumes of a StatefulSet",
-    "etcdStorageClass": "Kubernetes does not change the volumes of a StatefulSet",
-    "snapshotStorage": "the snapshots' volume is made only once",
-    "snapshotStorageClass": "the snapshots' volume is made only once",
-}
+_FIXED = [name for name, key in KEYS.items() if key.fixed_because]
 
 _MEMBER_VOLUME_KEYS = {"etcdStorage", "etcdStorageClass"}
 
@@ -91,7 +85,8 @@ def _context_if_unchanged(texts: Mapping[str, str], inspection: Inspection, *sta
     changed = [key for key in _FIXED if texts[key] != deployed.get(key, texts[key])]
     if changed:
         problems = [
-            f"{key} is {texts[key]!r}: it must stay {deployed[key]!r}, because {_FIXED[key]}" for key in changed
+            f"{key} is {texts[key]!r}: it must stay {deployed[key]!r}, because {KEYS[key].fixed_because}"
+            for key in changed
         ]
         advice = _advice_for_change(changed, {**texts, **deployed}, texts)
         raise pulumi.RunError("\n  ".join([f"A live stack can't be changed like this. {advice}", *problems]))

@@ -8,7 +8,7 @@ from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from ha_counter.config.node_filter import parse_labels, parse_tolerations
-from ha_counter.config.settings import parse_quantity
+from ha_counter.config.quantities import parse_quantity
 from ha_counter.names import PORTS, Workload
 from ha_counter.resources.shared import SharedArgs
 from ha_counter.resources.spread import Spread

@@ -1,0 +1,88 @@
+"""The kinds of rules for a setting's value, and the parsers that some of them need."""
+
+import json
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from ipaddress import ip_network
+
+from ha_counter.config.quantities import parse_quantity
+
+LABEL = "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
+HOST = rf"{LABEL}(\.{LABEL})*"
+# A first part without a dot or a port might be a user of Docker Hub: pulumi-docker refuses it, unless it is localhost.
+REGISTRY = rf"(localhost|{LABEL}(\.{LABEL})+|{LABEL}(?=:))(:[0-9]+)?(/[a-z0-9._-]+)*"
+
+
+@dataclass(frozen=True)
+class Rule:
+    """The allowed values of a setting: in words that end the sentence "it must be ...", and as a test."""
+
+    allowed: str
+    accepts: Callable[[str], object]
+
+
+def matching(allowed: str, pattern: str) -> Rule:
+    return Rule(allowed, re.compile(pattern, re.ASCII).fullmatch)
+
+
+def one_of(*choices: str) -> Rule:
+    return Rule(" or ".join(choices), lambda text: text in choices)
+
+
+def whole_number(minimum: int, maximum: int = 10**9) -> Rule:
+    range_text = f"from {minimum} to {maximum}" if maximum < 10**9 else f"of at least {minimum}"
+    return Rule(
+        f"a whole number {range_text}",
+        lambda text: re.fullmatch("[0-9]{1,9}", text) and minimum <= int(text) <= maximum,
+    )
+
+
+def parsed_by(parse: Callable[[str], object], allowed: str) -> Rule:
+    def accepts(text: str) -> bool:
+        try:
+            parse(text)
+        except ValueError:
+            return False
+        return True
+
+    return Rule(allowed, accepts)
+
+
+def quantity(unit: str, minimum: str) -> Rule:
+    def accepts(text: str) -> bool:
+        try:
+            return parse_quantity(text) >= parse_quantity(minimum)
+        except ValueError:
+            return False
+
+    return Rule(f"a number of {unit} like {minimum!r}, or more", accepts)
+
+
+def as_text(value: object) -> str:
+    """Return a value as the config would have it. Programs in other languages pass 3 as 3.0."""
+    if isinstance(value, bool):
+        return str(value).lower()
+    if isinstance(value, Mapping):
+        return json.dumps(dict(value))
+    return str(int(value) if isinstance(value, float) and value.is_integer() else value)
+
+
+def parse_annotations(text: str) -> dict[str, str]:
+    """Read annotations from JSON, where Pulumi has made `true` and `60` a boolean and a number. Raises ValueError."""
+    annotations = json.loads(text or "{}")
+    if not isinstance(annotations, dict) or not all(
+        re.fullmatch(rf"({HOST}/)?[A-Za-z0-9]([\w.-]{{0,61}}[A-Za-z0-9])?", key, re.ASCII)
+        and isinstance(value, str | int | float)
+        for key, value in annotations.items()
+    ):
+        raise ValueError(f"{text!r} is not a map of annotations")
+    return {key: as_text(value) for key, value in annotations.items()}
+
+
+def are_networks(text: str) -> bool:
+    try:
+        # Python also takes a mere address, or a mask like 255.255.255.0; Kubernetes doesn't.
+        return all(ip_network(each) and each.partition("/")[2].isdigit() for each in text.split(",")) if text else True
+    except ValueError:
+        return False
