@@ -1,37 +1,10 @@
-# Everything that people type. docs/make.md has the variables STACK, CONTEXT, CLUSTER and ENGINE.
+# The commands for a checkout. docs/make.md has the variables STACK, CONTEXT, CLUSTER and ENGINE.
 PYTHON := .venv/bin/python
 
-# What a shell has for other projects does not reach this one, but for what leads to the package index.
-TO_INDEX := %_INDEX %_INDEX_URL UV_INDEX_% %_FIND_LINKS %_HOST %_PROXY %_CERT %_CERTS %_TLS PIP_USE_% %_KEYRING_PROVIDER %_CONFIG_FILE %_CACHE_DIR %_TIMEOUT %_RETRIES
-unexport $(filter-out $(TO_INDEX) PYTHONUNBUFFERED,$(filter ETCD% PIP_% PYTHON% UV_%,$(.VARIABLES)))
-
-# Make puts what is typed as NAME=value into the environment of the recipes' shells. There "$NAME" is one word, whatever
-# it holds. But make would first expand a `$` in it, if it were not for this line.
-TYPED := $(foreach name,$(.VARIABLES),$(if $(filter command,$(origin $(name))),$(name)))
-$(foreach name,$(TYPED),$(eval override $(name) := $$(value $(name)))$(eval export $(name)))
-
-# Make ignores a misspelled variable, and notices an unknown target only after it has run those before it. A command
-# would then act on the default stack.
-quoted = '$(subst ','\'',$(1))'
-WORDS := $(foreach word,$(MAKECMDGOALS) $(addsuffix =,$(TYPED)),$(call quoted,$(word)))
-MISTAKES := $(if $(word 2,$(WORDS)),$(shell python3 -I maintenance/make_arguments.py Makefile $(MAKELEVEL) $(WORDS)))
-# So it would with `STACK=$NAME`, if NAME is not set.
-ifneq ($(filter down destroy restore replace-member move-member tour,$(MAKECMDGOALS)),)
-MISTAKES += $(foreach name,STACK CONTEXT CLUSTER,$(if $(filter undefined,$(origin $(name)))$(strip $(value $(name))),,$(name) is empty: give it a value, or leave it out for the default.))
-endif
-$(if $(strip $(MISTAKES)),$(error $(strip $(MISTAKES)) Nothing was done))
-
-WHERE := $${STACK:+--stack="$$STACK"} $${CONTEXT:+--context="$$CONTEXT"} $${CLUSTER:+--cluster="$$CLUSTER"}
-ENGINES := $${ENGINE:+--engine="$$ENGINE"}
-HA_COUNTER := $(PYTHON) -m ops.commands $(WHERE)
-OUTPUT := $${FORMAT:+--output="$$FORMAT"}
-LONG := $(if $(ALL),-m '')
-AGREED := $(if $(filter 1 yes,$(YES)),--yes)
-
-.PHONY: help run up preview output rotate token status tour down destroy snapshot snapshots export restore replace-member move-member render sbom pulumi-cli lint unit members test e2e model chaos bench soak promtool golden graph pictures dashboard etcd outdated upgrade requirements
+include maintenance/arguments.mk
 
 help: ## show this list
-	@grep -E '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
+	@grep -E '^[a-z0-9-]+:.*## ' Makefile | awk -F ':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
 
 run: .venv/bin/python ## start the counter on this machine, without Kubernetes (PORT=30180)
 	@# The one waits for the network, the other one computes.
@@ -160,6 +133,16 @@ requirements: .venv/installed ## pin the packages that pyproject.toml names, wit
 	@# The same versions: contributors run what the images do.
 	@for folder in $(LOCKED); do $(COMPILE) --group=$$(basename $$folder) --constraints=requirements.txt --output-file=$$folder/requirements.txt >/dev/null || exit; done
 	@$(COMPILE) --group=policy_pack --output-file=infra/policy_pack/requirements.txt >/dev/null
+
+# The options that stand for the variables above.
+WHERE := $${STACK:+--stack="$$STACK"} $${CONTEXT:+--context="$$CONTEXT"} $${CLUSTER:+--cluster="$$CLUSTER"}
+ENGINES := $${ENGINE:+--engine="$$ENGINE"}
+HA_COUNTER := $(PYTHON) -m ops.commands $(WHERE)
+OUTPUT := $${FORMAT:+--output="$$FORMAT"}
+LONG := $(if $(ALL),-m '')
+AGREED := $(if $(filter 1 yes,$(YES)),--yes)
+
+.PHONY: help run up preview output rotate token status tour down destroy snapshot snapshots export restore replace-member move-member render sbom pulumi-cli lint unit members test e2e model chaos bench soak promtool golden graph pictures dashboard etcd outdated upgrade requirements
 
 # What a failed command has made may be half done: `python3 -m venv`, where Debian's package python3-venv is missing.
 .DELETE_ON_ERROR:

@@ -50,7 +50,8 @@ def test_only_package_index_variables_are_inherited(tmp_path):
     python.chmod(0o755)
 
     environment = {"PATH": os.environ["PATH"], **dict.fromkeys(f"{foreign} {index}".split(), "x")}
-    command = ["make", f"--file={MAKEFILE}", "etcd"]
+    link_makefile(tmp_path)
+    command = ["make", "etcd"]
     output = subprocess.run(
         command, cwd=tmp_path, env=environment, stdout=subprocess.PIPE, text=True, check=True
     ).stdout
@@ -62,7 +63,8 @@ def test_incomplete_virtual_environment_is_deleted(tmp_path, install):
     script = 'case "$2" in *venv.main*) mkdir -p .venv/bin; touch .venv/bin/python; exit 1 ;; esac'
     install("python3", script, accepts=[r"-c import sys; sys\.version_info .*", r"-c .*; venv\.main\(.*\)"])
 
-    command = ["make", f"--file={MAKEFILE}", ".venv/bin/python"]
+    link_makefile(tmp_path)
+    command = ["make", ".venv/bin/python"]
     failed = subprocess.run(command, cwd=tmp_path, env={"PATH": os.environ["PATH"]}, check=False)
 
     assert failed.returncode == 2
@@ -75,7 +77,8 @@ def test_virtual_environment_without_python_is_recreated(tmp_path):
     python.parent.mkdir(parents=True)
     python.symlink_to("/opt/gone/python")
 
-    subprocess.run(["make", f"--file={MAKEFILE}", ".venv/bin/python"], cwd=tmp_path, check=True)
+    link_makefile(tmp_path)
+    subprocess.run(["make", ".venv/bin/python"], cwd=tmp_path, check=True)
     subprocess.run([python, "-m", "pip", "--version"], check=True)
 
 
