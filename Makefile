@@ -6,10 +6,10 @@ include maintenance/arguments.mk
 help: ## show this list
 	@grep -E '^[a-z0-9-]+:.*## ' Makefile | awk -F ':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
 
-run: .venv/bin/python ## start the counter on this machine, without Kubernetes (PORT=30180)
+run: .venv/importable ## start the counter on this machine, without Kubernetes (PORT=30180)
 	@# The one waits for the network, the other one computes.
 	@$(MAKE) --no-print-directory --jobs=2 .venv/app etcd
-	@PYTHONPATH=app:. $(PYTHON) -m ops.run $${PORT:+--port="$$PORT"}
+	@$(PYTHON) -m ops.run $${PORT:+--port="$$PORT"}
 
 up: .venv/installed ## deploy the counter to Kubernetes, or update it, and wait until it answers
 preview: .venv/installed ## show what `make up` would change, and change nothing
@@ -18,7 +18,7 @@ rotate: .venv/installed ## replace the certificate authority and all keys, witho
 up preview output rotate:
 	@$(PYTHON) -m ops.stack $@ $(WHERE) $(ENGINES)
 
-token: .venv/bin/python ## print a new token for a client, and its hash for the config
+token: .venv/importable ## print a new token for a client, and its hash for the config
 	@$(PYTHON) -m cli.token
 
 status: .venv/installed ## show the count, what is wrong, and the state of each part (FORMAT=json: for programs)
@@ -61,7 +61,7 @@ pulumi-cli: .venv/installed ## install the pinned Pulumi CLI into ~/.pulumi
 
 lint: .venv/installed .venv/wheels ## check format, style, types, spelling, imports, and that all packages have wheels
 	@$(PYTHON) -m ruff format --check . && $(PYTHON) -m ruff check . && $(PYTHON) -m mypy && $(PYTHON) -m codespell_lib
-	@PYTHONPATH=infra:app:. .venv/bin/lint-imports --no-logo
+	@.venv/bin/lint-imports --no-logo
 
 # With this, the tests fail if the code reads or writes text in the encoding of the machine's locale.
 ENCODINGS := PYTHONWARNDEFAULTENCODING=1
@@ -77,7 +77,7 @@ test: promtool lint unit members ## run all checks and tests that need no Kubern
 e2e: .venv/installed ## run the tests on a local cluster, which they create (ALL=1 adds the long ones; after MINUTES=..., only the most important ones begin)
 	@MINUTES="$$MINUTES" $(PYTHON) -m pytest $(LONG) --durations=25 -rs --no-fold-skipped tests/real_programs tests/control_plane tests/e2e
 
-TRY = PYTHONPATH=app:. $(PYTHON) -m $(1) $${SCHEDULES:+--schedules="$$SCHEDULES"} $${SEED:+--seed="$$SEED"}
+TRY = $(PYTHON) -m $(1) $${SCHEDULES:+--schedules="$$SCHEDULES"} $${SEED:+--seed="$$SEED"}
 
 model: .venv/installed ## try the protocol and the controller in 300,000 random orders of events (SCHEDULES=..., SEED=...)
 	@$(call TRY,tests.app.counter.protocol.explore)
@@ -96,7 +96,7 @@ promtool: .venv/installed ## install what `make unit` needs to test the alerts a
 	@$(PYTHON) -m tests.monitoring.promtool
 
 golden: .venv/installed ## renew the golden files, which show what the program registers
-	@PYTHONPATH=infra:app:. $(PYTHON) -m tests.infra.golden
+	@$(PYTHON) -m tests.infra.golden
 
 graph: .venv/installed ## draw docs/resources.svg and docs/architecture.svg from the program, with Graphviz
 	@$(PYTHON) -m maintenance.diagrams
@@ -107,7 +107,7 @@ pictures: .venv/installed ## renew the pictures of the page in docs/ (10 minutes
 dashboard: .venv/bin/python ## sort monitoring/dashboard.json after an export from Grafana, so that git shows only what changed
 	@$(PYTHON) -m json.tool --sort-keys --indent=2 monitoring/dashboard.json monitoring/dashboard.json
 
-etcd: .venv/bin/python ## find etcd on PATH for `make run`, or build it
+etcd: .venv/importable ## find etcd on PATH for `make run`, or build it
 	@$(PYTHON) -m tools.etcd_programs
 
 outdated: $(addprefix outdated-,$(or $(ONLY),python go images)) ## list the pinned versions that have newer ones (ONLY=python, go or images)
@@ -155,6 +155,12 @@ $(if $(shell $(PYTHON) -I maintenance/venv_check.py 2>/dev/null | grep -x outdat
 	@# As `python3 -m venv --clear .venv`, but Ctrl-C ends it without a traceback.
 	@python3 -c 'from signal import *; import venv; signal(SIGINT, SIG_DFL); venv.main(["--clear", ".venv"])'
 
+# Makes the checkout importable, as an editable install does. The paths are relative, so a second checkout whose .venv
+# is a symlink to this one imports its own code.
+.venv/importable: .venv/bin/python
+	@for packages in .venv/lib/python*/site-packages; do printf '../../../../%s\n' . app infra > "$$packages/checkout.pth"; done
+	@touch $@
+
 # It prints to stderr, because people redirect the output of other targets. `--no-user` overrides their pip.conf.
 INSTALL_WITH_PIP = echo 'installing Python packages into .venv' >&2; $(PYTHON) -m pip install >&2 --quiet --disable-pip-version-check --no-user
 
@@ -162,7 +168,7 @@ INSTALL_WITH_PIP = echo 'installing Python packages into .venv' >&2; $(PYTHON) -
 	@$(INSTALL_WITH_PIP) --requirement app/requirements.txt
 	@touch $@
 
-.venv/installed: requirements.txt .venv/bin/python
+.venv/installed: requirements.txt .venv/bin/python | .venv/importable
 	@$(INSTALL_WITH_PIP) $$(grep -o '^uv==[^ ]*' requirements.txt)
 	@$(UV) pip install --quiet --requirement requirements.txt >&2
 	@touch $@

@@ -62,7 +62,7 @@ def standalone_counter(port: int, clients: str = "") -> Iterator[str]:
     """
     with tempfile.TemporaryDirectory() as data:
         command = [sys.executable, "-m", "ops.run", f"--port={port}", f"--data={data}"]
-        environment = {**os.environ, "PYTHONPATH": f"app{os.pathsep}.", "COUNTER_CLIENTS": clients}
+        environment = {**os.environ, "COUNTER_CLIENTS": clients}
         program = subprocess.Popen(command, cwd=PROJECT_FOLDER, env=environment, stdout=subprocess.DEVNULL)
         try:
             wait_for("the counter without a cluster", lambda: answers_ok(f"http://{LOCALHOST}:{port}/healthz"))

@@ -16,7 +16,6 @@ from statistics import median
 from bench.baselines import standalone_counter
 from bench.load import run_load
 from local.garage import running_garage
-from ops.stack_config import PROJECT_FOLDER
 from service import web
 from tools import etcd_programs
 from tools.ports import LOCALHOST
@@ -54,7 +53,6 @@ def _running_backup(folder: Path, variables: Mapping[str, str]) -> Iterator[None
     (folder / "snapshots").mkdir(exist_ok=True)
     environment = {
         "PATH": f"{etcd_programs.build()}{os.pathsep}{os.environ['PATH']}",
-        "PYTHONPATH": str(PROJECT_FOLDER / "app"),
         "GRPC_EXPERIMENTS": "-event_engine_client",  # as in the image
         "LOG_LEVEL": "warning",
         "MY_POD_NAME": "backup",

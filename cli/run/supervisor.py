@@ -146,7 +146,7 @@ def _replica(number: int, port: int, members: Sequence[int], folder: Path, liste
         "PORT": str(listener.getsockname()[1]),
         "PEER_PORT": str(port + 1),
         "METRICS_PORT": str(port + 2),
-        "PYTHONPATH": str(SOURCE / "app"),
+        "PYTHONPATH": str(SOURCE / "app"),  # the installed package has the app only there
         "PYTHONSAFEPATH": "1",  # the user's folder may have a `counter.py`
         "GRPC_EXPERIMENTS": "-event_engine_client",  # as in the image
     }

@@ -137,7 +137,7 @@ def _program_folder(layout: Layout, node: Node) -> Path:
     """
     # FUSE_LIBRARY_NAME is needed if FUSE 2 is installed, too. MALLOC_ARENA_MAX saves memory: what threads free stays in
     # their arenas.
-    variables = f"PYTHONPATH={quote(str(Path(__file__).parents[2]))} FUSE_LIBRARY_NAME=fuse3 MALLOC_ARENA_MAX=2"
+    variables = "FUSE_LIBRARY_NAME=fuse3 MALLOC_ARENA_MAX=2"
     log = daemons.log_file(layout, f"nfs-{node.name}")
     script = f"""\
 #!/bin/sh

@@ -4,20 +4,17 @@ import os
 import signal
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 import requests
 
 from tests.app.environments import BACKUP, CONTROLLER, COUNTER, MEMBER
 
-APP = Path(__file__).parents[2] / "app"
-
 
 def start(*command, **variables):
     return subprocess.Popen(
         [sys.executable, *command],
-        env={"PATH": os.environ["PATH"], "PYTHONPATH": str(APP), "PYTHONUNBUFFERED": "1"} | variables,
+        env={"PATH": os.environ["PATH"], "PYTHONUNBUFFERED": "1"} | variables,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,

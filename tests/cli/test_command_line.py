@@ -56,7 +56,7 @@ def test_ctrl_c_ends_the_command_by_its_signal(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(60)
         kubeconfig = write_kubeconfig(tmp_path, f"http://127.0.0.1:{server.getsockname()[1]}")
-        program = f"import sys; sys.path.append({str(SOURCE / 'infra')!r}); from ha_counter.command import main; main()"
+        program = "from ha_counter.command import main; main()"
         words = [sys.executable, "-c", program, "status", f"--kubeconfig={kubeconfig}", "--context=test"]
         with (
             subprocess.Popen(words, stderr=subprocess.PIPE, text=True, preexec_fn=_accept_sigint) as process,

@@ -1,7 +1,6 @@
 """What the program does if the cluster does not answer, is empty, or keeps pods waiting. Each test runs the program."""
 
 import json
-import os
 import re
 import sys
 import threading
@@ -193,9 +192,8 @@ def test_unit_test_with_mocks_needs_no_deployment(new_stack, kubeconfig):
         "image_delivery": "existing",
         **{f"{name}_image": image(name) for name in ("counter", "etcd", "controller")},
     }
-    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
 
-    assert run([sys.executable, "-c", TEST_WITH_MOCKS, json.dumps(args)], env=environment) == "mocked\n"
+    assert run([sys.executable, "-c", TEST_WITH_MOCKS, json.dumps(args)]) == "mocked\n"
 
 
 def run_unchanged(stack, kubeconfig):

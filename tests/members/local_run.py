@@ -51,7 +51,7 @@ class Run:
 def started(folder, programs, port, *prefix, **environment):
     with subprocess.Popen(
         [*prefix, sys.executable, "-m", "ops.run", f"--port={port}", f"--data={folder}"],
-        env={**os.environ, "PATH": f"{programs}:{os.environ['PATH']}", "PYTHONPATH": "app:.", **environment},
+        env={**os.environ, "PATH": f"{programs}:{os.environ['PATH']}", **environment},
         cwd=CHECKOUT,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

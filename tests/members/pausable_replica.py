@@ -43,8 +43,7 @@ class PausableReplica:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,
-            cwd=ROOT,
-            env={"PYTHONPATH": f"{ROOT}:{ROOT / 'app'}"},
+            env={},
         )
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()

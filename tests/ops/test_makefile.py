@@ -1,9 +1,7 @@
 """The arguments and the environment that `make` passes to programs."""
 
 import os
-import re
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -29,14 +27,17 @@ def test_make_variable_reaches_programs_as_one_word(tmp_path):
     }
 
 
-def test_programs_can_import_their_modules():
-    programs = re.findall(
-        r"(?:^\t@|:= )\$\(PYTHON\) -m ((?:ops|local|tools|tour|bench|chaos)[\w.]*)", MAKEFILE.read_text(), re.M
-    )
-    command = [sys.executable, "-c", "import runpy, sys; [*map(runpy.run_module, sys.argv[1:])]", *set(programs)]
-    environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+def test_checkout_with_linked_venv_imports_own_code(tmp_path):
+    """The tests of upgrades run earlier releases like this."""
+    (tmp_path / ".venv").symlink_to(MAKEFILE.with_name(".venv"))
+    files = [tmp_path / name for name in ("app/counter.py", "infra/ha_counter.py", "tools.py")]
+    for file in files:
+        file.parent.mkdir(exist_ok=True)
+        file.write_text("print(__file__)")
 
-    subprocess.run(command, cwd=MAKEFILE.parent, env=environment, check=True)
+    output = subprocess.check_output([tmp_path / ".venv/bin/python", "-I", "-c", "import counter, ha_counter, tools"])
+
+    assert output.decode().splitlines() == [*map(str, files)]
 
 
 def test_only_package_index_variables_are_inherited(tmp_path):
@@ -46,6 +47,7 @@ def test_only_package_index_variables_are_inherited(tmp_path):
     )
     python = tmp_path / ".venv/bin/python"
     python.parent.mkdir(parents=True)
+    (tmp_path / ".venv/lib/python3.11/site-packages").mkdir(parents=True)
     python.write_text('#!/bin/sh\n[ "$*" = "-m tools.etcd_programs" ] && env\n')
     python.chmod(0o755)
 
@@ -169,5 +171,6 @@ def run_with_fake_python(folder, command):
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text("""#!/bin/sh\nprintf '%s\\0' "$@" >> words\n""")
         file.chmod(0o755)
+    (folder / ".venv/lib/python3.11/site-packages").mkdir(parents=True)
     link_makefile(folder)
     return subprocess.run(command, cwd=folder, env={"PATH": os.environ["PATH"]}, capture_output=True, text=True)

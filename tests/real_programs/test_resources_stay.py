@@ -31,6 +31,7 @@ IMMUTABLE = {
 
 
 def identities(checkout, folder, *program):
+    # An earlier release's code must come before this checkout's, which the virtual environment provides.
     run([sys.executable, "-c", LIST_RESOURCES, str(folder / "list.json"), *program], checkout, PYTHONPATH="infra:app")
     found = {}
     for urn, (type_, provider, inputs) in json.loads((folder / "list.json").read_text()).items():

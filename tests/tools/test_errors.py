@@ -26,7 +26,7 @@ def test_unusable_file_is_reported_without_traceback(capsys, number, file):
 def test_closed_reader_is_no_error(tmp_path):
     program = "from tools.errors import exit_code\nexit_code(lambda: print('line\\n' * 100_000) or 0)"
     command = f'{sys.executable} -c "$PROGRAM" | head -1'
-    environment = {"PATH": os.environ["PATH"], "PROGRAM": program, "PYTHONPATH": str(CHECKOUT)}
+    environment = {"PATH": os.environ["PATH"], "PROGRAM": program}
     result = subprocess.run(
         ["bash", "-o", "pipefail", "-c", command],
         env=environment,

@@ -1,6 +1,6 @@
 """Test the controller with random orders of events. Run `make model`, or
 
-PYTHONPATH=app:. python -m tests.app.controller.explore --schedules=100000 --seed=1
+.venv/bin/python -m tests.app.controller.explore --schedules=100000 --seed=1
 """
 
 import argparse

@@ -1,6 +1,6 @@
 """Mutation tests: if one of the rules is left out, the simulation must find a violation.
 
-`PYTHONPATH=app:. python -m tests.app.controller.mutations` prints which schedules find them, for KNOWN_SCHEDULES.
+`python -m tests.app.controller.mutations` prints which schedules find them, for KNOWN_SCHEDULES.
 """
 
 import inspect

@@ -3,9 +3,6 @@ import os
 import subprocess
 import sys
 from datetime import datetime, timedelta
-from pathlib import Path
-
-APP = Path(__file__).parents[3] / "app"
 
 
 def logged_lines(program, level="info"):
@@ -13,7 +10,7 @@ def logged_lines(program, level="info"):
     setup = f"import logging; from service import logs; logs.set_up({level!r}, 'pod-1'); log = logging.getLogger('a.b')"
     result = subprocess.run(
         [sys.executable, "-c", f"{setup}\n{program}"],
-        env={"PATH": os.environ["PATH"], "PYTHONPATH": str(APP)},
+        env={"PATH": os.environ["PATH"]},
         capture_output=True,
         text=True,
         check=True,

@@ -47,7 +47,6 @@ _RESTART_DELAY = 0.5
 _FAILED_STARTS_LIMIT = 4
 _CRASH_BACKOFF = 10.0
 _POLL_INTERVAL = 0.05
-_APP = Path(__file__).parents[3] / "app"
 _FORMATS = Path(__file__).parent / "formats"
 
 # All programs get a proxy that does not answer, as if the platform had injected it. The bucket's network is exempt.
@@ -425,7 +424,7 @@ def _start_module(
     with log.open("ab") as file:
         return subprocess.Popen(
             [*command_prefix, sys.executable, "-u", "-m", module],
-            env={"PATH": os.environ["PATH"], "PYTHONPATH": str(_APP), **_INJECTED_PROXY, **environment},
+            env={"PATH": os.environ["PATH"], **_INJECTED_PROXY, **environment},
             stdin=subprocess.DEVNULL,
             stdout=file,
             stderr=file,

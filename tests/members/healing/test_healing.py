@@ -7,7 +7,6 @@ import os
 import shutil
 import subprocess
 import sys
-from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
@@ -17,7 +16,6 @@ from tests.members.healing.bucket_scenarios import BUCKET_SCENARIOS
 from tests.members.healing.scenarios import PREVIOUS_ETCD_MODULE, SCENARIOS
 from tools import etcd_programs
 
-_REPOSITORY = Path(__file__).parents[3]
 _ISOLATED = ("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc")
 _TIMEOUT = 1200.0
 
@@ -49,6 +47,6 @@ def test_deployment_heals_by_itself(scenario, programs):
     command = [*_ISOLATED, sys.executable, "-m", "tests.members.healing.scenarios", str(programs), scenario]
     # Not in `tmp_path`: the path of a socket in it would be too long.
     with TemporaryDirectory() as folder:
-        environment = {**os.environ, "PYTHONPATH": f"{_REPOSITORY / 'app'}:{_REPOSITORY}", "TMPDIR": folder}
-        result = subprocess.run(command, cwd=_REPOSITORY, env=environment, timeout=_TIMEOUT, check=False)
+        environment = {**os.environ, "TMPDIR": folder}
+        result = subprocess.run(command, env=environment, timeout=_TIMEOUT, check=False)
     assert result.returncode == 0

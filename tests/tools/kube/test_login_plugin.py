@@ -27,9 +27,8 @@ print("" if sys.stdin.isatty() else sys.stdin.read(), end="")
 
 
 def run_with_piped_output(**options):
-    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
     command = [sys.executable, "-c", COMMAND]
-    return subprocess.run(command, env=environment, capture_output=True, text=True, check=True, timeout=60, **options)
+    return subprocess.run(command, capture_output=True, text=True, check=True, timeout=60, **options)
 
 
 def test_prompt_is_shown_while_output_is_piped():
