@@ -66,16 +66,20 @@ lint: .venv/installed .venv/wheels ## check format, style, types, spelling, impo
 # With this, the tests fail if the code reads or writes text in the encoding of the machine's locale.
 ENCODINGS := PYTHONWARNDEFAULTENCODING=1
 
+# tests/skipped.py reads these reports.
+REPORT = --junitxml=.pytest_cache/$@.xml
+
 unit: .venv/installed ## run the tests that need neither etcd nor a cluster (ALL=1 adds the long ones)
-	@$(ENCODINGS) $(PYTHON) -m pytest $(LONG) --numprocesses=auto --dist=worksteal tests/app tests/bench tests/chaos tests/cli tests/docs tests/infra tests/local tests/maintenance tests/monitoring tests/ops tests/tools
+	@$(ENCODINGS) $(PYTHON) -m pytest $(LONG) $(REPORT) --numprocesses=auto --dist=worksteal tests/app tests/bench tests/chaos tests/cli tests/docs tests/infra tests/local tests/maintenance tests/monitoring tests/ops tests/tools
 
 members: .venv/installed ## run the tests on real members of etcd (ALL=1 adds the long ones)
-	@$(PYTHON) -m pytest $(LONG) --durations=15 --numprocesses=2 --dist=worksteal tests/members
+	@$(PYTHON) -m pytest $(LONG) $(REPORT) --durations=15 --numprocesses=2 --dist=worksteal tests/members
 
 test: promtool lint unit members ## run all checks and tests that need no Kubernetes
+	@$(PYTHON) -m tests.skipped unit members
 
 e2e: .venv/installed ## run the tests on a local cluster, which they create (ALL=1 adds the long ones; after MINUTES=..., only the most important ones begin)
-	@MINUTES="$$MINUTES" $(PYTHON) -m pytest $(LONG) --durations=25 -rs --no-fold-skipped tests/real_programs tests/control_plane tests/e2e
+	@MINUTES="$$MINUTES" $(PYTHON) -m pytest $(LONG) $(REPORT) --durations=25 -rs --no-fold-skipped tests/real_programs tests/control_plane tests/e2e
 
 TRY = $(PYTHON) -m $(1) $${SCHEDULES:+--schedules="$$SCHEDULES"} $${SEED:+--seed="$$SEED"}
 
@@ -92,7 +96,7 @@ bench: .venv/installed ## measure how fast the counter is, alone and compared wi
 soak: .venv/installed ## check that a replica's memory does not grow over 200,000 requests (CONNECTIONS=..., of 20 requests each)
 	@CONNECTIONS="$${CONNECTIONS:-10000}" $(PYTHON) -m pytest -m '' --capture=no tests/e2e/test_memory.py
 
-promtool: .venv/installed ## install what `make unit` needs to test the alerts and the page (Debian or Ubuntu, as root)
+promtool: .venv/installed ## install promtool and the other system packages that the tests need (Debian or Ubuntu, as root)
 	@$(PYTHON) -m tests.monitoring.promtool
 
 golden: .venv/installed ## renew the golden files, which show what the program registers

@@ -12,4 +12,4 @@ _MINUTES = float(os.environ.get("MINUTES") or "inf")
 def skip_after(share: float) -> None:
     """Skip the current test if this share of the time is over."""
     if time.monotonic() - _START > 60 * _MINUTES * share:
-        pytest.skip(f"not run: {_MINUTES * share:g} minutes are over")
+        pytest.skip(f"the time limit of {_MINUTES * share:g} minutes is over; run `make e2e` without MINUTES")

@@ -52,7 +52,7 @@ def client(language):
 def run_bash_client(server, tmp_path):
     """Run the client as a user whose curl fails at each error."""
     if shutil.which("curl") is None:
-        pytest.skip("there is no curl")
+        pytest.skip("install curl")
     (tmp_path / ".curlrc").write_text("fail\n")
     script = f"uuidgen() {{ echo a-key; }}\n{client('bash')}\nincrement {server.url}/increment"
 
@@ -93,7 +93,7 @@ def test_bash_client_sends_token_if_set(server, run_bash_client, authorizations,
 def test_newline_after_token_does_not_drop_key(server, monkeypatch, start, newline):
     """Python's server ends the headers at an empty line, as Traefik and nginx do."""
     if shutil.which("curl") is None:
-        pytest.skip("there is no curl")
+        pytest.skip("install curl")
     received = []
     monkeypatch.setattr(BaseHTTPRequestHandler, "log_request", lambda handler, *_: received.append(handler.headers))
     server.answers[PATH] = Answer(b"1")

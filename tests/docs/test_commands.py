@@ -9,7 +9,8 @@ from tests.docs.pages import PAGES, ROOT, code_lines
 _MAKE = re.compile(r"(?<![\w./-])make((?: +(?:[a-z][a-z0-9-]*|[A-Z]+=\S*))+)")
 _VARIABLE = re.compile(r"^([A-Z]+)=\S*$")
 _MODULE = re.compile(r"\bpython3? -m ([a-z]\w*(?:\.\w+)*)")
-_FILE = re.compile(r"(?<![\w./~-])(?:app|bench|chaos|docs|infra|local|tests)/[\w./-]*\w/?")
+_FOLDERS = [folder.name for folder in ROOT.iterdir() if folder.is_dir() and not folder.name.startswith(".")]
+_FILE = re.compile(rf"(?<![\w./~-])(?:{'|'.join(map(re.escape, _FOLDERS))})/[\w./-]*\w/?")
 
 
 def test_pages_name_only_what_exists():
@@ -18,9 +19,9 @@ def test_pages_name_only_what_exists():
 
 
 def test_missing_names_are_found():
-    lines = ["$ make fly WINGS=2", "python -m local.wings up", "app/wings.py", "make lint       # make a cup of tea"]
+    lines = ["$ make fly WINGS=2", "python -m local.wings up", "ops/wings.py", "make lint       # make a cup of tea"]
 
-    assert missing(lines) == ["make fly", "WINGS=", "python -m local.wings", "app/wings.py"]
+    assert missing(lines) == ["make fly", "WINGS=", "python -m local.wings", "ops/wings.py"]
 
 
 def test_all_targets_are_phony():

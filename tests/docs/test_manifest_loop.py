@@ -11,7 +11,7 @@ from ops import render, stack_config
 from ops.engine.listing import list_resources
 from tests.docs.pages import ROOT, blocks
 
-pytestmark = pytest.mark.skipif(shutil.which("envsubst") is None, reason="no `envsubst`: install gettext-base")
+pytestmark = pytest.mark.skipif(shutil.which("envsubst") is None, reason="install `envsubst` (gettext)")
 
 KUBECTL = """
 case "$*" in

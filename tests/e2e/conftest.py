@@ -20,16 +20,23 @@ from tools.waiting import wait_for
 
 CLUSTER = "ha-counter-test"
 
-# The order of the files. The first ones always run. After MINUTES, no test of the others begins.
-ALWAYS = ("test_walk_through", "test_losses", "test_command", "test_cluster_loss")
+# The order of the files, and of one single test. The first ones always run. After MINUTES, no other test begins.
+ALWAYS = (
+    *("test_walk_through", "test_losses", "test_command", "test_cluster_loss", "test_upgrades"),
+    "test_tokens_lock_out_strangers_and_removed_clients",
+)
 AS_TIME_ALLOWS = (
-    *("test_production", "test_up_again", "test_upgrades", "test_recovery", "test_placement", "test_access"),
-    *("test_neighbors", "test_company_cluster", "test_clients", "test_page", "test_manifests"),
+    *("test_production", "test_up_again", "test_recovery", "test_placement", "test_access", "test_neighbors"),
+    *("test_company_cluster", "test_clients", "test_page", "test_manifests"),
 )
 # After it, the deployment has another authority than this checkout's config names.
 LAST = "test_rotation"
 
 HERE = Path(__file__).parent
+
+
+def _listed_name(item):
+    return item.name if item.name in ALWAYS else item.path.stem
 
 
 def pytest_collection_modifyitems(items):
@@ -38,14 +45,15 @@ def pytest_collection_modifyitems(items):
     def place(item):
         if item.path.parent != HERE:
             return -1  # tests/control_plane comes first: it needs no local cluster
-        return order.index(item.path.stem) if item.path.stem in order else len(order) + (item.path.stem == LAST)
+        name = _listed_name(item)
+        return order.index(name) if name in order else len(order) + (name == LAST)
 
     items.sort(key=place)
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item):
-    if item.path.stem not in ALWAYS:
+    if _listed_name(item) not in ALWAYS:
         skip_after(share=1)
 
 

@@ -12,7 +12,6 @@ import pytest
 from backup.metrics import Metrics
 from backup.service import Backup
 from backup.settings import Settings
-from ha_counter.errors import CommandError
 from tests.members.cluster import Cluster
 from tests.members.pausable_replica import SHORT_TIMEOUTS
 from tools import etcd_programs
@@ -22,11 +21,8 @@ from tools import etcd_programs
 def programs():
     """Return the folder with etcd's programs."""
     if sys.platform != "linux":
-        pytest.skip("these tests need Linux")
-    try:
-        return etcd_programs.build()
-    except CommandError as error:
-        pytest.skip(f"there is no etcd: {error}")
+        pytest.skip("run the tests of real members on Linux")
+    return etcd_programs.build()
 
 
 @pytest.fixture(scope="session")

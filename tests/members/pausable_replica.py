@@ -12,13 +12,10 @@ import threading
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import asdict, replace
-from pathlib import Path
 
 from etcd.endpoints import Endpoint
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.load import Answer, History, Load, running_replicas
-
-ROOT = Path(__file__).parents[2]
 
 # This replica's number in a history. The others are 0 and 1.
 REPLICA_NUMBER = 2

@@ -18,10 +18,10 @@ RELEASE_WITHOUT_ABOVE = "21cffe34"
 @pytest.fixture
 def earlier_app(tmp_path):
     """Return a folder with the code of RELEASE_WITHOUT_ABOVE."""
-    archive = subprocess.run(["git", "archive", RELEASE_WITHOUT_ABOVE, "app"], cwd=ROOT, capture_output=True)
-    if archive.returncode:
-        pytest.skip("this checkout lacks the history")
-    subprocess.run(["tar", "--extract"], input=archive.stdout, cwd=tmp_path, check=True)
+    if subprocess.run(["git", "cat-file", "-e", RELEASE_WITHOUT_ABOVE], cwd=ROOT).returncode:
+        pytest.skip("use a clone with the full history: `git fetch --unshallow`")
+    archive = subprocess.check_output(["git", "archive", RELEASE_WITHOUT_ABOVE, "app"], cwd=ROOT)
+    subprocess.run(["tar", "--extract"], input=archive, cwd=tmp_path, check=True)
     return tmp_path / "app"
 
 

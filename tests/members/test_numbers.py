@@ -202,7 +202,7 @@ def test_old_count_tells_a_repeat_from_an_earlier_release(replica):
         retry(run_example("Continue an old count", replica)["order_number"], "counted-before")
 
 
-@pytest.mark.skipif(shutil.which("node") is None, reason="`make promtool` installs Node.js, too")
+@pytest.mark.skipif(shutil.which("node") is None, reason="install Node.js, or run `make promtool` as root")
 @pytest.mark.parametrize(
     ("headings", "printed"),
     [
@@ -236,7 +236,7 @@ def test_text_has_all_digits_of_large_numbers(own_cluster, replica):
     assert increment(replica) == 2**53 + 1
 
 
-@pytest.mark.skipif(shutil.which("node") is None, reason="`make promtool` installs Node.js, too")
+@pytest.mark.skipif(shutil.which("node") is None, reason="install Node.js, or run `make promtool` as root")
 def test_javascript_gets_all_digits_of_large_numbers(own_cluster, replica):
     own_cluster.etcdctl("put", "n/orders", str(2**53))
     [script] = examples("JavaScript", replica)
@@ -244,7 +244,7 @@ def test_javascript_gets_all_digits_of_large_numbers(own_cluster, replica):
     assert (done.stdout, done.stderr) == (f"{2**53 + 1}\n", "")
 
 
-@pytest.mark.skipif(shutil.which("node") is None, reason="`make promtool` installs Node.js, too")
+@pytest.mark.skipif(shutil.which("node") is None, reason="install Node.js, or run `make promtool` as root")
 def test_javascript_takes_no_login_page_for_a_number():
     with FakeHttpServer({"POST /increment/orders": Answer(b"<h1>Log in</h1>")}) as proxy:
         [script] = examples("JavaScript", proxy.url)
@@ -261,7 +261,7 @@ def test_python_recipe_sends_token(counter_with_clients, heading, monkeypatch):
     run_example(heading, counter_with_clients)
 
 
-@pytest.mark.skipif(shutil.which("node") is None, reason="`make promtool` installs Node.js, too")
+@pytest.mark.skipif(shutil.which("node") is None, reason="install Node.js, or run `make promtool` as root")
 def test_javascript_sends_token(counter_with_clients, monkeypatch):
     monkeypatch.setenv("COUNTER_TOKEN", TOKEN)
     [script] = examples("JavaScript", counter_with_clients)

@@ -34,7 +34,7 @@ from tests.monitoring.promtool import alert_errors
 from tests.ports import unused_ports
 from tools import conda_forge
 
-pytestmark = pytest.mark.skipif(not conda_forge.runs_here(), reason="conda-forge's Garage does not run here")
+pytestmark = pytest.mark.skipif(not conda_forge.runs_here(), reason="run the tests with a bucket on Linux on x86-64")
 
 
 @pytest.fixture

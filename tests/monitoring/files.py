@@ -8,4 +8,6 @@ from tests.docs.pages import ROOT
 
 DASHBOARD = ROOT / "monitoring" / "dashboard.json"
 
-needs_promtool = pytest.mark.skipif(shutil.which("promtool") is None, reason="`make promtool` installs promtool")
+needs_promtool = pytest.mark.skipif(
+    shutil.which("promtool") is None, reason="install promtool, or run `make promtool` as root"
+)

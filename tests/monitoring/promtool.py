@@ -12,7 +12,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from local.machine import packages
 from tools.errors import exit_code
 
-_PACKAGES = {"promtool": "prometheus", "node": "nodejs"}
+_PACKAGES = {"promtool": "prometheus", "node": "nodejs", "curl": "curl", "envsubst": "gettext-base", "ip": "iproute2"}
 
 RULES = Path(__file__).parents[2] / "monitoring" / "rules.yaml"
 
@@ -50,9 +50,7 @@ def alert_errors(metrics: str, reason: str, folder: Path) -> str:
 
 
 def install() -> None:
-    """Install promtool, and Node.js for the page's script, if this is root on Debian. Otherwise, the tests that need
-    them are skipped, and say so.
-    """
+    """Install promtool and the tests' other programs, as root on Debian. Elsewhere, `make test` lists what it skips."""
     if shutil.which("apt-get") is not None and os.geteuid() == 0:
         packages.install(packages.missing(_PACKAGES))
 

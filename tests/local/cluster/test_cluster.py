@@ -28,7 +28,7 @@ def test_unsupported_machine_gets_advice(monkeypatch):
         cluster.require_linux_root()
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="there is no local cluster")
+@pytest.mark.skipif(sys.platform != "linux", reason="run the tests of the local cluster on Linux")
 def test_certificates_are_made_once_and_valid(cluster):
     certificates.create(cluster)
     before = cluster.kubeconfig.stat()

@@ -10,7 +10,7 @@ from local.machine import cgroups
 
 GROUP = "ha-counter/test"
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="there are no control groups")
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="run the tests of the local cluster on Linux")
 
 
 @pytest.fixture(autouse=True)

@@ -6,7 +6,7 @@ import pytest
 from local.layout import Layout
 from local.machine import host
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="there are no such settings")
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="run the tests of the local cluster on Linux")
 
 
 def test_last_cluster_restores_settings_and_folders(tmp_path, monkeypatch):

@@ -38,9 +38,9 @@ _ALWAYS = (
 )
 def test_deployment_heals_by_itself(scenario, programs):
     if os.geteuid() != 0 or shutil.which("ip") is None:
-        pytest.skip("this needs root, and iproute2")
+        pytest.skip("run `make members` as root, with iproute2 installed")
     if scenario == "taken_bucket" and shutil.which("promtool") is None:
-        pytest.skip("`make promtool` installs promtool")
+        pytest.skip("install promtool, or run `make promtool` as root")
     etcd_programs.build(PREVIOUS_ETCD_MODULE)  # the isolated process below has no network to download it
     if SCENARIOS[scenario] in BUCKET_SCENARIOS:
         garage.install()

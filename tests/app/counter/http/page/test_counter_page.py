@@ -70,7 +70,7 @@ def test_page_uses_only_relative_addresses(page):
     ]
 
 
-@pytest.mark.skipif(shutil.which("node") is None, reason="`make promtool` installs Node.js, too")
+@pytest.mark.skipif(shutil.which("node") is None, reason="install Node.js, or run `make promtool` as root")
 def test_click_counts_once_despite_retries(page):
     [script] = re.findall(r"<script[^>]*>(.*?)</script>", page.text, re.DOTALL)
     process = subprocess.run(["node", "-"], input=BROWSER + script + TWO_CLICKS, capture_output=True, text=True)
