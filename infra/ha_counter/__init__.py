@@ -14,4 +14,4 @@ def __getattr__(name: str) -> object:
     """Import the classes only when they are used: it takes a second, and `cli/` needs only other modules."""
     if name not in __all__:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module("ha_counter.system" if name == "HaCounter" else "ha_counter.args"), name)
+    return getattr(import_module("ha_counter.system" if name == "HaCounter" else "ha_counter.config.args"), name)

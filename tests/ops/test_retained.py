@@ -1,5 +1,6 @@
 import pytest
 
+from ops import stack_config
 from ops.engine.objects import FIELD_MANAGER
 from ops.retained import (
     namespace_object,
@@ -52,18 +53,18 @@ def test_retained_objects_are_volumes_and_record(kube):
 
 
 def test_nfs_namespace_is_deleted_last_if_own(kube):
-    assert namespaces(kube, "ha-counter") == ["ha-counter"]
+    assert namespaces(kube, stack_config.load("dev", {})) == ["ha-counter"]
     kube.apply(namespace_object(NFS), "kubectl-create")
-    assert namespaces(kube, "ha-counter") == ["ha-counter"]
+    assert namespaces(kube, stack_config.load("dev", {})) == ["ha-counter"]
     kube.apply({**namespace_object(NFS), "metadata": {"name": NFS, "labels": {"a": "b"}}}, "ha-counter")
-    assert namespaces(kube, "ha-counter") == ["ha-counter", NFS]
+    assert namespaces(kube, stack_config.load("dev", {})) == ["ha-counter", NFS]
 
 
 def test_another_counter_in_nfs_namespace_is_kept(kube):
     kube.apply(namespace_object(NFS), FIELD_MANAGER)
     kube.put(claim("data-etcd-0", namespace=NFS))
 
-    assert namespaces(kube, "ha-counter") == ["ha-counter"]
+    assert namespaces(kube, stack_config.load("dev", {})) == ["ha-counter"]
 
 
 def test_other_field_managers_of_namespace_are_listed(kube):

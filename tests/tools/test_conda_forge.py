@@ -150,7 +150,7 @@ conda_forge.ZSTD_FROM_PYPI = "backports.zstd"
 conda_forge.install([{publish("go")!r}], print)
 """
     # `-S` hides the installed packages, and with them the path to the checkout.
-    variables = {"PYTHONPATH": f"{ROOT}:{ROOT}/infra", "PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(tmp_path)}
+    variables = {"PYTHONPATH": f"{ROOT}:{ROOT}/app:{ROOT}/infra", "PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(tmp_path)}
 
     subprocess.run([sys.executable, "-S", "-c", program], env=os.environ | variables, check=True)
 
