@@ -196,11 +196,11 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
     if situation.request is not None and situation.wish is Wish.MEMBER:
         candidates &= {situation.request.member}
     if not candidates:
-        return _wait_for_people(situation, "no member that may begin it has a pod")
+        return _wait_for_manual_request(situation, "no member that may begin it has a pod")
     seed = max(candidates, key=lambda member: (_newest_data(members[member]), -member))
     source = _choose_source(situation, _newest_data(members[seed]))
     if reason := _blocking_reason(situation, source):
-        return _wait_for_people(situation, reason)
+        return _wait_for_manual_request(situation, reason)
     if not members[seed].is_waiting:
         return _restart_pods(situation, [seed], f"restarting etcd-{seed}, which will begin the next epoch")
     return _begin_epoch(seed, source, situation, token)
@@ -257,7 +257,7 @@ def _restart_pods(situation: _Situation, members: Iterable[int], message: str) -
     return Decision(Rule.RESTORE, message, situation.record, actions=actions)
 
 
-def _wait_for_people(situation: _Situation, reason: str) -> Decision:
+def _wait_for_manual_request(situation: _Situation, reason: str) -> Decision:
     return Decision(Rule.RESTORE, f"the next epoch waits: {reason}", situation.record, is_urgent=True)
 
 

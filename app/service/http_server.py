@@ -12,7 +12,7 @@ from service.sockets import listen
 MAX_CONNECTIONS = 50
 
 
-class DiscreetParser(HTTPRequestParser):  # type: ignore[misc]
+class RedactingParser(HTTPRequestParser):  # type: ignore[misc]
     """waitress' parser, but its errors quote no header. A header may have a token, and clients log errors."""
 
     def parse_header(self, header_plus: bytes) -> None:
@@ -26,7 +26,7 @@ class DiscreetParser(HTTPRequestParser):  # type: ignore[misc]
 
 
 class _Channel(HTTPChannel):  # type: ignore[misc]
-    parser_class = DiscreetParser
+    parser_class = RedactingParser
 
 
 class HttpServer(TcpWSGIServer):  # type: ignore[misc]

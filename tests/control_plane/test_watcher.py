@@ -29,7 +29,7 @@ def warnings(monkeypatch):
     warnings = []
     monkeypatch.setattr(pulumi.log, "warn", lambda text, *_: warnings.append(text))
     monkeypatch.setattr(watcher, "INTERVAL", 0.2)
-    monkeypatch.setattr(watcher, "PATIENCE", 1.0)
+    monkeypatch.setattr(watcher, "MIN_PROBLEM_DURATION", 1.0)
     return warnings
 
 

@@ -47,7 +47,7 @@ def cluster(monkeypatch):
     cluster = StuckCluster()
     monkeypatch.setattr(watcher, "Cluster", lambda *_: cluster)
     monkeypatch.setattr(watcher, "INTERVAL", 0.001)
-    monkeypatch.setattr(watcher, "PATIENCE", 0)
+    monkeypatch.setattr(watcher, "MIN_PROBLEM_DURATION", 0)
     return cluster
 
 
@@ -89,7 +89,7 @@ def test_crashed_pod_is_named(cluster, warnings_of_up):
 
 
 def test_brief_problem_is_no_warning(cluster, warnings_of_up, monkeypatch):
-    monkeypatch.setattr(watcher, "PATIENCE", 600)
+    monkeypatch.setattr(watcher, "MIN_PROBLEM_DURATION", 600)
     cluster.add_event("FailedScheduling", "pod has unbound immediate PersistentVolumeClaims")
 
     assert warnings_of_up() == []
@@ -125,7 +125,7 @@ def test_up_ends_with_the_buckets_problem(bucket_warnings, problem, ending):
 
 @pytest.mark.parametrize("healthy", [{"age": 0.5}, {"read_only": True}], ids=["production", "rehearsal"])
 def test_failed_first_upload_is_no_warning(cluster, bucket_warnings, monkeypatch, healthy):
-    monkeypatch.setattr(watcher, "PATIENCE", 600)
+    monkeypatch.setattr(watcher, "MIN_PROBLEM_DURATION", 600)
     monkeypatch.setattr(watcher, "_QUICK_INTERVAL", 0)
 
     assert bucket_warnings({}, {"problem": "the bucket does not answer"}, healthy) == []

@@ -7,7 +7,7 @@ from waitress.parser import ParsingError
 from waitress.utilities import BadRequest
 
 from counter.http.idempotency_key import is_key_name
-from service.http_server import DiscreetParser
+from service.http_server import RedactingParser
 
 LIMITS = Adjustments(max_request_header_size=16 * 1024, max_request_body_size=64 * 1024)
 
@@ -26,7 +26,7 @@ _MAX_RAW_BYTES = 1024
 _HOST = re.compile(r"(?:[^\s,/?#@:]+|\[[0-9A-Fa-f:.]+\])?(?::[0-9]*)?")
 
 
-class Parser(DiscreetParser):
+class Parser(RedactingParser):
     """One request as it arrives.
 
     Attributes:

@@ -237,7 +237,7 @@ class CountingLoop:
             elif (total := outcome.blocking_keys.get(keys.total_key(increment.name))) is not None:
                 hint = keys.repair_hint(increment.name)
                 _log.error("the counter %r can't be raised: its total in etcd is %r. %s", increment.name, total, hint)
-                increment.settle(IncrementFailure.SPOILT)
+                increment.settle(IncrementFailure.INVALID_TOTAL)
             else:
                 remaining.append(increment)
         return remaining

@@ -24,7 +24,7 @@ class IncrementFailure(Enum):
     UNKNOWN = "unknown"  # it may have been counted, or may still be
     VALUE_LOST = "lost"  # it may have been counted, with an unknown value; if not, it never will be
     NO_ROOM = "no room"  # not accepted; an earlier request with its key may have been counted
-    SPOILT = "its total in etcd is invalid"  # not counted
+    INVALID_TOTAL = "its total in etcd is invalid"  # not counted
     OTHER_BY = "another increment has this key"  # which raised the counter by another number
     COUNTER_DELETED = "its key has a value that the counter has yet to reach"  # not counted
 

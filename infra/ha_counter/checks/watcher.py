@@ -22,7 +22,7 @@ from ha_counter.names import PORTS, Workload
 
 # Seconds between two looks, and for which a problem must last before it is a warning. Most end by themselves sooner.
 INTERVAL = 5.0
-PATIENCE = 15.0
+MIN_PROBLEM_DURATION = 15.0
 
 # Polling interval, in seconds, for the short waits at the end: for old replicas, and for the first upload.
 _QUICK_INTERVAL = 0.5
@@ -86,7 +86,7 @@ class _Watcher:
         problems = dict([*self._problems_of_pods(), *(self._urgent_message() if asks_controller else ())])
         now = time.monotonic()
         self._first_seen = {subject: self._first_seen.get(subject, now) for subject in problems}
-        lasting = {subject for subject, since in self._first_seen.items() if now - since >= PATIENCE}
+        lasting = {subject for subject, since in self._first_seen.items() if now - since >= MIN_PROBLEM_DURATION}
         new, self._reported = lasting - self._reported, lasting
         return [problems[subject] for subject in sorted(new)]
 
@@ -118,7 +118,7 @@ class _Watcher:
 
         A backup pod that has just started needs some seconds to find out, and its first attempts may fail.
         """
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + MIN_PROBLEM_DURATION
         while bucket := self._status_of(Workload.BACKUP).get("offsite"):
             if not bucket["problem"] and (bucket["is_readable"] if bucket["read_only"] else bucket["age"] is not None):
                 break

@@ -104,7 +104,7 @@ def _http_error(outcome: IncrementFailure, name: str, *, is_etcd_full: bool) -> 
             return falcon.HTTPServiceUnavailable(
                 description=f"not counted: etcd, which keeps the count, {reason}. Please try again."
             )
-        case IncrementFailure.SPOILT:
+        case IncrementFailure.INVALID_TOTAL:
             return falcon.HTTPServiceUnavailable(description=f"not counted: {repair_hint(name)}")
         case IncrementFailure.VALUE_LOST:
             return UnknownOutcomeError(
