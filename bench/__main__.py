@@ -1,20 +1,19 @@
 """Measure how fast the counter is, on a local cluster that is created for it and destroyed afterwards.
 
-It is compared with:
+The reference is the counter in the cluster, with an Idempotency-Key for each request. It is compared with:
 
-- the limit: a program in Go next to its own etcd. It commits all waiting increments with one put, and nothing makes
-  its count exact
+- a baseline: a Go program next to its own etcd. It commits all waiting increments with one put, and has none of the
+  safeguards that make the count exact
+- the counter without keys, with 1,000 counters, and as `make run` starts it, without pods and TLS
 - a lock for each request, the usual recipe for counting in etcd
 - PostgreSQL and Redis, each behind the same Falcon app
-- the counter as `make run` starts it, outside of the cluster: the difference is the cost of pods and TLS
 
-Only the counter in the cluster uses TLS, as always. When the cluster is gone, the costs of tokens, of a bucket and of a
-neighbor that repeats old keys are measured.
+Then each database is killed under load, and the values that clients received are checked. Next, connections, replicas,
+members, counters and keys grow, one after the other. Finally, without the cluster, it measures the costs of tokens, of
+a bucket, and of a neighbor that retries old keys.
 
-Then the program that keeps each count is killed under load, and the values that clients received are checked. At last,
-connections, replicas, members, counters and keys grow, one after the other.
-
-The same machine runs all of this, load included. So it should do nothing else meanwhile, and only the ratios say much.
+One machine runs the programs and generates the load, so it should do nothing else meanwhile. The results are ratios of
+adjacent runs, each with its median and its range.
 """
 
 import os
@@ -23,6 +22,7 @@ import uuid
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
+from itertools import product, zip_longest
 from pathlib import Path
 from statistics import median
 
@@ -31,6 +31,7 @@ from bench.growth import measure_growth
 from bench.load import REQUEST_TIMEOUT, run_load
 from bench.offsite import measure_offsite
 from bench.old_keys import measure_old_keys
+from bench.ratio import Ratio
 from bench.tokens import measure_tokens
 from chaos import processes
 from chaos.clients import incrementing
@@ -51,34 +52,35 @@ class Target:
     """A program that is put under load."""
 
     name: str
-    port: int = 0  # its port on every node, or 0 for the counter
+    port: int = 0  # its node port, or 0 for the counter
     path: str = "/increment"
     keyed: bool = False  # whether each request has an Idempotency-Key
     database: str = "etcd"  # the workload that keeps its count, or "" if the target runs outside of the cluster
 
 
-COUNTER, LIMIT = Target("the counter"), Target("the limit", 30181, database="limit")
-STANDALONE = Target("the counter, as `make run`", 19999, database="")
+REFERENCE = Target("the counter, with an Idempotency-Key", keyed=True)
+COUNTER = Target("the counter, without keys")
+BASELINE = Target("the baseline", 30181, database="baseline")
+STANDALONE = Target("the counter with `make run`, without keys", 19999, database="")
+LOCK = Target("a lock for each request", 30181, "/lock/increment", database="baseline")
 TARGETS = (
-    LIMIT,
+    BASELINE,
     STANDALONE,
     COUNTER,
-    Target("the counter, with an Idempotency-Key each", keyed=True),
-    Target("the counter, 1,000 of them at once", path="/increment/orders-NUMBER"),
-    Target("a lock for each request", 30181, "/lock/increment", database="limit"),
-    # These two need no etcd, which may still be busy with clients that waited for the lock.
+    Target("1,000 counters, without keys", path="/increment/orders-NUMBER"),
     Target("PostgreSQL", 30182, database="postgres"),
     Target("Redis", 30183, database="redis"),
+    LOCK,
 )
 
-# Increments a second, round by round, for each target and number of connections.
-Rates = dict[tuple[Target, int], list[float]]
+# For each target and number of connections: its rate in each round, and the reference's rate in the adjacent run.
+Pairs = dict[tuple[Target, int], list[tuple[float, float]]]
 
 
 def main() -> int:
     parser = Parser(prog="python -m bench", description=__doc__)
-    parser.add_argument("--rounds", type=int, default=3, help="how often each one is measured (default: %(default)s)")
-    parser.add_argument("--seconds", type=int, default=5, help="seconds of each measurement (default: %(default)s)")
+    parser.add_argument("--rounds", type=int, default=3, help="runs per measurement (default: %(default)s)")
+    parser.add_argument("--seconds", type=int, default=5, help="seconds per run (default: %(default)s)")
     parser.add_argument(
         "--name",
         default=f"{datetime.now():%Y-%m-%d-%H%M}",
@@ -95,38 +97,51 @@ def _run(rounds: int, seconds: int, file: Path) -> None:
     with temporary_system("ha-counter-bench") as system:
         baselines.deploy(system)
         with baselines.standalone_counter(STANDALONE.port):
-            rates = _compare(system, rounds, seconds)
+            pairs = measure_pairs(system, rounds, seconds)
         killed = {
             target: _kill_database(system, target)
             for target in TARGETS
-            if target.database and not target.keyed and "NUMBER" not in target.path
+            if target.database and "NUMBER" not in target.path
         }
-        print("\n".join(table(rates, killed)), flush=True)
-        curves = measure_growth(system, rounds, seconds)
-    picture.draw({one.name: {c: median(rates[one, c]) for c in CONNECTIONS} for one in TARGETS}, curves, file)
+        print("\n".join(table(pairs, killed)))
+        speedup = Ratio([reference / lock for lock, reference in pairs[LOCK, 50]])
+        print(f"With keys and 50 connections, the counter is {speedup} times as fast as a lock.", flush=True)
+        curves = measure_growth(system, _url(system, BASELINE), rounds, seconds)
+    speeds = {target.name: {each: _speed(pairs[target, each]).median for each in CONNECTIONS} for target in TARGETS}
+    picture.draw({REFERENCE.name: dict.fromkeys(CONNECTIONS, 1.0), **speeds}, curves, file)
     print(f"\nThe picture: {file}")
-    print(f"With tokens, the counter is {measure_tokens(seconds):.2f} times as fast as without.")
-    print(f"With a bucket, the counter is {measure_offsite(seconds):.2f} times as fast as without.")
-    share, errors = measure_old_keys(seconds)
-    print(f"Beside old keys, a client counts {share:.2f} times as fast as beside new ones, with {errors} errors.")
+    print(f"With tokens, the counter is {measure_tokens(seconds)} times as fast as without.")
+    print(f"With a bucket, the counter is {measure_offsite(seconds)} times as fast as without.")
+    speed, errors = measure_old_keys(seconds)
+    print(f"Beside old keys, a client counts {speed} times as fast as beside new ones, with {errors} errors.")
     if not killed[COUNTER].startswith("exact"):
         raise CommandError(f"the counter miscounted: {killed[COUNTER]}")
 
 
-def _compare(system: System, rounds: int, seconds: int) -> Rates:
-    """Measure one target after another in each round, so that changes of the machine affect all of them alike."""
-    rates: Rates = {}
-    for number in range(1, rounds + 1):
-        for connections in CONNECTIONS:
-            for target in TARGETS:
-                address = system.addresses[0] if target.database else LOCALHOST
-                url = f"http://{address}:{target.port or system.port}{target.path}"
-                rate = run_load(url, connections, seconds, keys=uuid.uuid4().hex if target.keyed else "").rate
-                rates.setdefault((target, connections), []).append(rate)
-                print(
-                    f"round {number} of {rounds}, {connections} connections, {target.name}: {rate:,.0f}/s", flush=True
-                )
-    return rates
+def measure_pairs(system: System, rounds: int, seconds: int) -> Pairs:
+    """Measure each target right before or right after the reference. Two targets share one run of the reference."""
+
+    def measure(target: Target, connections: int, number: int) -> float:
+        keys = uuid.uuid4().hex if target.keyed else ""
+        rate = run_load(_url(system, target), connections, seconds, keys=keys).rate
+        print(f"round {number} of {rounds}, {connections} connections, {target.name}: {rate:,.0f}/s", flush=True)
+        if target == LOCK:
+            # Requests that still wait for the lock would slow down the next run. This one is queued behind them.
+            wait_for("the lock is free", lambda: system.in_namespace("bench", LOCK.port).get_json(LOCK.path))
+        return rate
+
+    pairs: Pairs = {}
+    for number, connections in product(range(1, rounds + 1), CONNECTIONS):
+        for before, after in zip_longest(TARGETS[::2], TARGETS[1::2]):
+            order = [target for target in (before, REFERENCE, after) if target]
+            rates = {target: measure(target, connections, number) for target in order}
+            for target in filter(None, (before, after)):
+                pairs.setdefault((target, connections), []).append((rates[target], rates[REFERENCE]))
+    return pairs
+
+
+def _url(system: System, target: Target) -> str:
+    return f"http://{system.addresses[0] if target.database else LOCALHOST}:{target.port or system.port}{target.path}"
 
 
 def _kill_database(system: System, target: Target) -> str:
@@ -149,24 +164,25 @@ def _kill_database(system: System, target: Target) -> str:
     return result
 
 
-def table(rates: Rates, killed: dict[Target, str]) -> list[str]:
-    """Return a table by connections: the limit's rates, and those of the others as multiples of it.
+def table(pairs: Pairs, killed: dict[Target, str]) -> list[str]:
+    """Return a table by connections, with the reference's rates, and the other rates as multiples of them."""
 
-    They are compared within each round.
-    """
-
-    def cell(target: Target, connections: int) -> str:
-        own_rates, limit_rates = rates[target, connections], rates[LIMIT, connections]
-        if target == LIMIT:
-            return f"{median(own_rates):,.0f}/s"
-        return f"{median(own / limit_rate for own, limit_rate in zip(own_rates, limit_rates, strict=True)):.2f}"
+    def reference_cell(connections: int) -> str:
+        rates = {reference for target in TARGETS for _, reference in pairs[target, connections]}
+        return f"{median(rates):,.0f}/s ({min(rates):,.0f} to {max(rates):,.0f})"
 
     def row(cells: Sequence[str]) -> str:
         return f"| {' | '.join(cells)} |"
 
     head = ["connections", *map(str, CONNECTIONS), "after `kill -9`"]
-    rows = [[target.name, *(cell(target, c) for c in CONNECTIONS), killed.get(target, "")] for target in TARGETS]
+    rows = [[REFERENCE.name, *map(reference_cell, CONNECTIONS), ""]]
+    for target in TARGETS:
+        rows.append([target.name, *(str(_speed(pairs[target, each])) for each in CONNECTIONS), killed.get(target, "")])
     return [row(head), row(["---"] * len(head)), *map(row, rows)]
+
+
+def _speed(pairs: Sequence[tuple[float, float]]) -> Ratio:
+    return Ratio([rate / reference for rate, reference in pairs])
 
 
 if __name__ == "__main__":

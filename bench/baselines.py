@@ -26,7 +26,7 @@ PROGRAMS = Path(__file__).parent / "programs"
 # For each program: the number of its pods, its port, and its port on every node (0: any).
 # None may be named like a workload of the counter: `System.pods("etcd")` finds only the counter's own pods.
 WORKLOADS = {
-    "limit": (1, 8080, 30181),
+    "baseline": (1, 8080, 30181),
     "postgres": (1, 5432, 0),
     "postgres-app": (3, 8080, 30182),
     "redis": (1, 6379, 0),

@@ -1,10 +1,11 @@
-"""The cost of an increment as the system grows. Only one thing grows at a time; the others stay as deployed."""
+"""The cost of an increment as the system grows. Only one quantity grows at a time; the others stay as deployed."""
 
 import math
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
 
 from bench.load import Load, cpu_seconds, run_load
+from bench.ratio import Ratio
 from chaos.faults import resize
 from chaos.system import System
 from tools.waiting import wait_for
@@ -14,33 +15,50 @@ CONNECTIONS = 50
 
 @dataclass(frozen=True)
 class Cost:
-    """The load's results, and the milliseconds of processor time that all pods together needed for an increment."""
+    """The results at one size.
+
+    Attributes:
+        load: The load's results in the round with the median rate.
+        cpu_ms: The CPU time that all pods together needed for an increment in that round, in milliseconds.
+        speed: The rate as a multiple of the rate at the curve's first size.
+    """
 
     load: Load
     cpu_ms: float
+    speed: Ratio
 
 
-# For each thing that grows, the cost of an increment at each size.
+# For each quantity that grows, the results at each size.
 Curves = dict[str, dict[int, Cost]]
 
 
-def measure_growth(system: System, rounds: int, seconds: int) -> Curves:
-    """Measure the cost of an increment at each size of each curve: the median of some rounds, of `seconds` each."""
+def measure_growth(system: System, baseline_url: str, rounds: int, seconds: int) -> Curves:
+    """Measure each size of each curve, in several rounds of `seconds` each.
+
+    Changing the size takes minutes, in which the machine's speed drifts. So each run is followed by one of the baseline
+    program, and sizes are compared by their rates relative to that run.
+    """
 
     def measure(connections: int = CONNECTIONS, path: str = "/increment", counters: int = 1) -> Cost:
-        costs = [measure_once(connections, path, counters) for _ in range(rounds)]
-        return sorted(costs, key=lambda cost: cost.load.rate)[rounds // 2]
+        runs = [measure_once(connections, path, counters) for _ in range(rounds)]
+        load, cpu_ms, _ = sorted(runs, key=lambda run: run[0].rate)[rounds // 2]
+        return Cost(load, cpu_ms, Ratio([relative_rate for *_, relative_rate in runs]))
 
-    def measure_once(connections: int, path: str, counters: int) -> Cost:
+    def measure_once(connections: int, path: str, counters: int) -> tuple[Load, float, float]:
         before = cpu_seconds(system.layout)
         load = run_load(system.address + path, connections, seconds, counters=counters)
         used = sum(time - before.get(process, 0) for process, time in cpu_seconds(system.layout).items())
-        return Cost(load, 1000 * used / (load.rate * seconds) if load.rate else math.nan)
+        cpu_ms = 1000 * used / (load.rate * seconds) if load.rate else math.nan
+        return load, cpu_ms, load.rate / run_load(baseline_url, CONNECTIONS, seconds).rate
 
-    def curve(name: str, sizes: Iterable[int], measure_at: Callable[[int], Cost]) -> None:
+    def curve(name: str, sizes: Sequence[int], measure_at: Callable[[int], Cost]) -> None:
+        first_rate = 0.0
         for size in sizes:
-            cost = curves.setdefault(name, {})[size] = measure_at(size)
-            print(f"{size:,} {name}: {cost.load.rate:,.0f}/s, {cost.cpu_ms:.2f} ms of a processor each", flush=True)
+            cost = measure_at(size)
+            first_rate = first_rate or cost.speed.median
+            speed = Ratio([relative_rate / first_rate for relative_rate in cost.speed.values])
+            curves.setdefault(name, {})[size] = replace(cost, speed=speed)
+            print(f"{size:,} {name}: {speed} times as fast as {sizes[0]:,}, {cost.cpu_ms:.2f} ms of CPU", flush=True)
 
     def with_replicas(replicas: int) -> Cost:
         _scale(system, replicas)
@@ -59,11 +77,12 @@ def measure_growth(system: System, rounds: int, seconds: int) -> Curves:
         return measure()
 
     curves: Curves = {}
-    curve("connections", (1, 10, 50, 200, 1000, 2500), measure)
-    curve("replicas", (1, 2, 3, 6, 3), with_replicas)
+    curve("connections", (50, 1000, 2500), measure)
+    # These two curves end with the deployed size, which the later curves need.
+    curve("replicas", (1, 6, 3), with_replicas)
     curve("members", (1, 5, 3), with_members)
     curve("counters", (1, 1000, 100_000), with_counters)
-    curve("keys known", (1, 100_000, 1_000_000), with_keys)
+    curve("stored keys", (1, 100_000, 1_000_000), with_keys)
     return {name: dict(sorted(costs.items())) for name, costs in curves.items()}
 
 
@@ -72,13 +91,13 @@ def _scale(system: System, replicas: int) -> None:
     system.kubectl("scale", "deployment/counter-deployment", f"--replicas={replicas}")
     system.kubectl("rollout", "status", "deployment/counter-deployment", "--timeout=300s")
 
-    def answers_by_all() -> bool:
+    def all_respond() -> bool:
         return len({system.get_json("/static")["pod"] for _ in range(10 * replicas)}) == replicas
 
-    wait_for(f"answers by {replicas} replicas", answers_by_all)
+    wait_for(f"responses from {replicas} replicas", all_respond)
 
 
-# Replaces all keys with a prefix by so many new ones. Results are as long as the counter's.
+# Replaces all etcd keys that have a prefix with a number of new ones. The keys of results have their real length.
 _WRITE = """
 import os, sys
 from backup.settings import Settings

@@ -1,4 +1,4 @@
-"""The cost of a bucket: a counter as `make run` starts it is loaded by turns beside a backup with one, and without.
+"""The cost of a bucket: a counter runs as with `make run`, beside a backup service with and without a bucket.
 
 The bucket's server runs on this machine, too, so its work counts as a cost.
 """
@@ -11,10 +11,10 @@ import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from statistics import median
 
 from bench.baselines import standalone_counter
 from bench.load import run_load
+from bench.ratio import Ratio, compare
 from local.garage import running_garage
 from service import web
 from tools import etcd_programs
@@ -27,29 +27,27 @@ ROUNDS = 12
 _PORT, _BACKUP_PORT, _METRICS_PORT = 19995, 19994, 19993
 
 
-def measure_offsite(seconds: int) -> float:
-    """Return the rate with a bucket as a multiple of the rate without: the median of all rounds."""
-    ratios = []
+def measure_offsite(seconds: int) -> Ratio:
+    """Return the rate with a bucket as a multiple of the rate without."""
     with (
         tempfile.TemporaryDirectory() as folder,
         running_garage(Path(folder, "garage")) as garage,
         standalone_counter(_PORT) as endpoints,
     ):
-        bucket = garage.backup_variables()
-        for number in range(1, ROUNDS + 1):
-            rates = {}
-            for has_bucket in sorted((False, True), reverse=number % 2 == 0):  # neither always has the rested machine
-                with _running_backup(Path(folder), {"ETCD_ENDPOINTS": endpoints, **(bucket if has_bucket else {})}):
-                    rates[has_bucket] = run_load(f"http://{LOCALHOST}:{_PORT}/increment", CONNECTIONS, seconds).rate
-                    wait_for("backup has kept up", _has_everything)
-            print(f"round {number} of {ROUNDS}: {rates[True]:,.0f}/s with a bucket, {rates[False]:,.0f}/s without")
-            ratios.append(rates[True] / rates[False])
-    return median(ratios)
+
+        def measure(has_bucket: bool, _round: int) -> float:
+            bucket = garage.backup_variables() if has_bucket else {}
+            with _running_backup(Path(folder), {"ETCD_ENDPOINTS": endpoints, **bucket}):
+                rate = run_load(f"http://{LOCALHOST}:{_PORT}/increment", CONNECTIONS, seconds).rate
+                wait_for("the backup service has caught up", _is_up_to_date)
+            return rate
+
+        return compare("a bucket", ROUNDS, measure)
 
 
 @contextmanager
 def _running_backup(folder: Path, variables: Mapping[str, str]) -> Iterator[None]:
-    """Run backup during the block, which begins when it has taken and uploaded its first snapshot."""
+    """Run the backup service during the block, which begins once the first snapshot is taken and uploaded."""
     (folder / "snapshots").mkdir(exist_ok=True)
     environment = {
         "PATH": f"{etcd_programs.build()}{os.pathsep}{os.environ['PATH']}",
@@ -65,14 +63,14 @@ def _running_backup(folder: Path, variables: Mapping[str, str]) -> Iterator[None
     }
     with subprocess.Popen([sys.executable, "-m", "backup"], env=environment) as process:
         try:
-            wait_for("backup's first snapshot", _has_everything)
+            wait_for("the first snapshot", _is_up_to_date)
             yield
         finally:
             process.terminate()
 
 
-def _has_everything() -> bool:
-    """Return whether the journal, and the bucket if there is one, had everything within the last seconds."""
+def _is_up_to_date() -> bool:
+    """Return whether the journal, and the bucket if there is one, were up to date within the last five seconds."""
     with suppress(web.WebError):
         status = json.loads(web.call(f"http://{LOCALHOST}:{_METRICS_PORT}/status", 5.0))
         age = status["offsite"]["age"] if status["offsite"] else status["log_lag"]

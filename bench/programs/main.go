@@ -1,8 +1,8 @@
 // Two counters in one process, with an etcd without TLS next to it.
 //
-// /increment is the limit: like ha-counter, it commits all waiting increments with one put. But nothing makes the count
-// exact if two such processes run, or if an answer is lost. /lock/increment is the usual recipe for counting in etcd: a
-// session with a lease, a lock, get, put and unlock for every request.
+// /increment is the baseline: like ha-counter, it commits all waiting increments with one put. But nothing makes the
+// count exact if two such processes run, or if a response is lost. /lock/increment is the usual recipe for counting in
+// etcd: a session with a lease, a lock, get, put and unlock for every request.
 package main
 
 import (

@@ -2,7 +2,7 @@
 # Starts the program that the first argument names. Its data are in /data.
 set -e
 case $1 in
-limit)
+baseline)
     for n in 3 4 5; do
         clients=http://127.0.0.1:2${n}79 peers=http://127.0.0.1:2${n}80
         etcd --name=$n --data-dir=/data/$n --listen-client-urls=$clients --advertise-client-urls=$clients \
