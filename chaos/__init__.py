@@ -1,6 +1,6 @@
-"""Fault injection: faults are injected while clients increment, to check that the counter stays exact and available.
+"""Fault injection tests, which check that the counter stays exact and available while clients increment it.
 
-`bench` measures how fast the counter is.
+The package `bench` measures the counter's performance.
 """
 
 import tools  # noqa: F401 - imported first, because it prepares every command

@@ -1,4 +1,4 @@
-"""Clients that increment, each on a connection of its own, and keep every answer."""
+"""Clients that increment the counter, each on its own connection, and record the outcome of every request."""
 
 import http.client
 import itertools
@@ -15,13 +15,13 @@ from chaos.system import System
 from ha_counter.errors import CommandError
 from tools.waiting import TIMEOUT
 
-# Seconds after which a client gives up a request. A replica answers within three, if only with an error.
+# Client request timeout, in seconds. A replica responds within three seconds, at least with an error.
 REQUEST_TIMEOUT = 4.0
 
 # Seconds that a client waits after an error.
 _BACKOFF = 0.1
 
-# A client makes a new connection after so many requests, so that a replica that comes back gets requests again.
+# A client reconnects after this many requests, so that a restarted replica gets requests again.
 _REQUESTS_PER_CONNECTION = 100
 
 
@@ -35,11 +35,13 @@ def incrementing(
     above: int | None = None,
     timeout: float = REQUEST_TIMEOUT,
 ) -> Iterator[list[Answer]]:
-    """Run clients that increment without pause while the block runs. Yields a list that gets all their answers.
+    """Run clients that increment continuously while the block runs. Yields the list that collects their answers.
 
-    `keyed`: how many of them use Idempotency-Keys. These repeat each request until it has a value, and then once more.
-    `above`: with this number, the others send `?above=` with it, or with the highest value that any of them has got.
-    `timeout`: seconds after which a client gives up a request.
+    `keyed`: how many clients use Idempotency-Keys. They retry each request until it returns a value, and then send it
+    once more.
+    `above`: if set, the clients without keys send `?above=` with this number, or with the highest value that any of
+    them has received.
+    `timeout`: the request timeout, in seconds.
     """
     answers: list[Answer] = []
     highest = [above or 0] * clients  # each client writes only its own item
@@ -70,9 +72,10 @@ def incrementing(
 
 
 def _increment_with_key(client: "_Client", key: str, answers: list[Answer]) -> None:
-    """Repeat a request until its key has a value, or can't get one any more.
+    """Retry a request with the same Idempotency-Key until the outcome is final.
 
-    It can't if its value is lost (409) or its limit is reached (412). Raises CommandError if neither happens in time.
+    The outcome is final if the request returns a value (200), its value is lost (409), or its limit is reached (412).
+    Raises CommandError if there is no final outcome in time.
     """
     deadline = time.monotonic() + TIMEOUT
     while time.monotonic() < deadline:
@@ -87,13 +90,13 @@ def _increment_with_key(client: "_Client", key: str, answers: list[Answer]) -> N
 
 
 class _Client:
-    """A client that changes to the next node after some requests, or if one gets no value.
+    """A client that switches to the next node after a fixed number of requests, and after each failed request.
 
-    It uses http.client itself, which never sends a request twice.
+    It uses http.client directly, because http.client never retries a request.
     """
 
     def __init__(self, system: System, number: int, path: str, timeout: float) -> None:
-        """`number` decides which node comes first."""
+        """`number` selects the node that the client connects to first."""
         addresses = itertools.islice(itertools.cycle(system.addresses), number % len(system.addresses), None)
         self._connections = (http.client.HTTPConnection(one, system.port, timeout=timeout) for one in addresses)
         self._connection = next(self._connections)
@@ -118,7 +121,7 @@ class _Client:
                 value, epoch = int(json.loads(body)["value"]), int(response.getheader("X-Count-Epoch") or 0)
             may_count = status != http.client.TOO_MANY_REQUESTS and b"not counted" not in body
         except (OSError, http.client.HTTPException):
-            pass  # then there is no value
+            pass  # the request failed, so `value` stays 0
         self._requests += 1
         if not value or self._requests % _REQUESTS_PER_CONNECTION == 0:
             self._connection.close()

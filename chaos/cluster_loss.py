@@ -26,12 +26,14 @@ from tools.waiting import TIMEOUT, wait_for
 # Seconds of increments that may be lost with the deployment.
 MAX_LOST = 10.0
 
-# Seconds for which clients count before the loss. That is longer than MAX_LOST, or else losing all of their increments
-# would meet the goal. The time varies, so that the loss comes at any moment between two uploads.
+# Range of seconds for which clients count before the loss. It must exceed MAX_LOST, because otherwise losing all their
+# increments would still meet the goal. The duration is random, so that the loss can happen anywhere between two
+# uploads.
 _COUNTING_TIME = (12.0, 15.0)
 
-# A counter that is incremented only until the loss, so that its total afterwards is exactly the restored one. The other
-# clients may not see where their count continues, because the first requests after the loss may time out.
+# The name of a counter that is incremented only before the loss, so that its total afterwards is exactly the restored
+# total. The other clients can't reliably observe their restored total, because their first requests after the loss may
+# time out.
 _WITNESS = "witness"
 
 
@@ -60,7 +62,7 @@ def with_bucket(system: System) -> Iterator[System]:
 
 
 def _copy_project(copy: Path, stack: str, settings: dict[str, str]) -> Path:
-    """Return a copy of the project in which a stack has more settings."""
+    """Copy the project, add `settings` to the stack's config in the copy, and return the copy's folder."""
     shutil.copytree(PROJECT_FOLDER, copy, ignore=shutil.ignore_patterns(".git", ".venv", "*_cache", "__pycache__"))
     (copy / ".venv").symlink_to(PROJECT_FOLDER / ".venv")
     content = read_stack_file(stack)
@@ -86,9 +88,10 @@ def _wait_for_copy(system: System) -> None:
 
 
 def lose_cluster(system: System, outage: float = 0) -> float:
-    """Delete both namespaces without warning, and deploy the stack again. Return how many seconds of values are lost.
+    """Delete both namespaces abruptly, and redeploy the stack. Return how many seconds of increments were lost.
 
-    `outage`: seconds for which the bucket is away before that. The loss follows as soon as backup has caught up.
+    `outage`: if set, the bucket is first unavailable for this many seconds. The namespaces are then deleted as soon as
+    the backup service has caught up with its uploads.
     """
     assert system.bucket is not None, "call this in `with_bucket`"
     with incrementing(system, 1, path=f"/increment/{_WITNESS}") as answers:
@@ -106,13 +109,13 @@ def lose_cluster(system: System, outage: float = 0) -> float:
 
 
 def seconds_lost(values: Sequence[Answer], restored_total: int) -> float:
-    """Return the time from the last of a client's values that a restored total includes to the last of all."""
+    """Return the seconds between the last value that the restored total includes and the client's last value."""
     kept = [answer for answer in values if answer.value <= restored_total]
     return values[-1].ended_at - (kept[-1].ended_at if kept else values[0].sent_at)
 
 
 def _delete_namespaces(system: System) -> None:
-    """Delete both namespaces, and wait until their volumes are gone. No pod gets to save or upload anything more."""
+    """Delete both namespaces, and wait until their volumes are gone. Pods get no chance to save or upload data."""
     parts = (system, system.nfs)
     namespaces = [part.namespace for part in parts]
     folders = [
@@ -120,7 +123,7 @@ def _delete_namespaces(system: System) -> None:
         for volume in json.loads(system.kubectl("get", "pv", "--output=json"))["items"]
         if "local" in volume["spec"] and volume["spec"]["claimRef"]["namespace"] in namespaces
     ]
-    # Kubernetes can neither restart stopped processes nor have them end in an orderly way.
+    # Freeze the processes first, so that Kubernetes can neither restart them nor shut them down gracefully.
     with processes.stopped(system, *(pod for part in parts for pod in part.pods()), then=signal.SIGKILL):
         system.kubectl("delete", "namespace", *namespaces, "--wait=false")
         for part in parts:

@@ -1,17 +1,19 @@
-"""Silent damage: data that change on a disk without an error."""
+"""Silent data corruption: changes to the data on a disk that cause no I/O error."""
 
 import re
 from mmap import mmap
 from pathlib import Path
 
-# The total of the counter without a name, as etcd stores it: the key `n/`, three numbers, the value with its length.
+# Matches the unnamed counter's total in etcd's database file: the etcd key `n/`, three numeric fields, and the
+# length-prefixed value.
 _TOTAL = re.compile(rb"\x0a\x02n/\x10[\x80-\xff]*.\x18[\x80-\xff]*.\x20[\x80-\xff]*.\x2a.([1-9]\d*)", re.DOTALL)
 
 
 def lower_total(database: Path) -> None:
-    """Make all digits of the total but the first one zeros, at all its revisions, in a member's database.
+    """Lower the total in a member's database file, at every revision, by zeroing all digits except the first.
 
-    If etcd runs, it sees the change at once, because the file is mapped into its memory. It must not write meanwhile.
+    A running etcd sees the change immediately, because it memory-maps the file. etcd must not write to the file during
+    this call.
     """
     with database.open("r+b") as file, mmap(file.fileno(), 0) as content:
         for total in _TOTAL.finditer(content):

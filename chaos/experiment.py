@@ -14,13 +14,15 @@ from tools.waiting import wait_for
 # How many clients there are, and how many of them use Idempotency-Keys by default.
 CLIENTS, KEYED_CLIENTS = 50, 5
 
-# The experiment ends when at least so many increments have a value.
+# The experiment continues until at least this many increments have succeeded.
 MIN_INCREMENTS = 6_000
 
-# At least so many of them come before the fault, and so many after it. With fewer, nobody might notice the fault.
+# At least this many increments must succeed before the fault, and again after it. With fewer, the fault might go
+# unnoticed.
 INCREMENTS_AROUND_FAULT = 300
 
-# Meanwhile, a few clients raise a counter with a name by three at a time. One of them uses Idempotency-Keys.
+# A named counter that a few additional clients increment by three at a time. One of these clients uses
+# Idempotency-Keys.
 ORDERS = "orders"
 ORDERS_BY = 3
 
@@ -28,7 +30,7 @@ ORDERS_BY = 3
 TICKETS = "tickets"
 TICKETS_FOR_SALE = 1000
 
-# Three more clients store invoice numbers, and send the highest one as `above`. They must never get one twice.
+# Three more clients store invoice numbers, and send the highest one as `above`. They must never get a duplicate number.
 INVOICES = "invoices"
 
 
@@ -57,9 +59,9 @@ class Episode:
 
     fault: Fault
     started_at: float  # by time.monotonic()
-    recovered_at: float  # when all was healthy again
+    recovered_at: float  # when the system was healthy again
     answers: list[Answer]  # from before the fault until after it
-    problems: list[str]  # of the count, or of etcd's data; none if the count is exact
+    problems: list[str]  # errors found in the count or in etcd's data; empty if the count is exact
     measurements: list[Measurement]
 
 
@@ -116,7 +118,10 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
 
 
 def _repeated_invoices(invoices: list[Answer], before: int) -> list[str]:
-    """Return a problem if a number was returned twice, even in different count epochs. `before` were used earlier."""
+    """Return a problem if an invoice number is a duplicate, even across count epochs.
+
+    The numbers up to `before` count as already used.
+    """
     uses = Counter(answer.value for answer in answered(invoices))
     repeated = sorted(value for value, times in uses.items() if times > 1 or value <= before)
     return [f"{INVOICES}: {len(repeated)} numbers were returned again, first {repeated[0]}"] if repeated else []
@@ -125,7 +130,7 @@ def _repeated_invoices(invoices: list[Answer], before: int) -> list[str]:
 def _differences(system: System) -> list[str]:
     """Return a problem if the members' data differ. Raises CommandError if they can't be compared.
 
-    It compares hashes over all keys and their revisions.
+    The comparison uses each member's hash of all etcd keys and their revisions.
     """
 
     def hashes() -> set[int]:

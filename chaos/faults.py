@@ -17,25 +17,25 @@ from local.layout import Node
 from tools.commands import run
 from tools.waiting import TIMEOUT, wait_for
 
-# Seconds that it may take to replace all pods or members, one after the other.
+# Timeout for replacing all pods or members one after the other, in seconds.
 _ROLLOUT_TIMEOUT = 3 * TIMEOUT
 
 
 @dataclass(frozen=True)
 class Fault:
-    """Something that goes wrong, or that is done to the system while it works.
+    """A failure or an operation, such as a rollout, that is injected into the running system.
 
     Each goal is the largest allowed value, or None if there is no limit.
     """
 
     name: str  # on the command line
     title: str  # in the results
-    inject: Callable[[System], float | None]  # returns when the fault is over, with the seconds lost if it knows them
+    inject: Callable[[System], float | None]  # blocks until the fault is over; may return the seconds lost
     max_gap: float | None  # seconds from one value to the next
     max_errors: int | None = None  # requests that fail
-    max_seconds: float | None = None  # until all is healthy again
-    max_lost: float = 0.0  # seconds of returned values that are lost; 0: the count epoch must stay
-    needs_bucket: bool = False  # whether only a bucket keeps the count, so that a new count epoch must begin
+    max_seconds: float | None = None  # until the system is healthy again
+    max_lost: float = 0.0  # seconds of increments that may be lost; if 0, the count epoch must not change
+    needs_bucket: bool = False  # whether the count survives only in the bucket, which starts a new count epoch
 
 
 def leader(system: System) -> Pod:
@@ -48,7 +48,7 @@ def _follower(system: System) -> Pod:
 
 
 def _members(system: System) -> list[Pod]:
-    """Return the pods of etcd's members, the leader's first. Raises CommandError if there is no leader for long."""
+    """Return the etcd members' pods, with the leader first. Raises CommandError if no leader is elected in time."""
 
     def leading() -> str | None:
         return next((member["name"] for member in system.get_json("/status")["members"] if member["leads"]), None)
@@ -91,7 +91,7 @@ def _roll_replicas(system: System) -> None:
 
 
 def _roll_members(system: System, hanging: Sequence[int] = ()) -> None:
-    """Replace all members' pods, as an update does. Meanwhile, the first pods of some members hang."""
+    """Replace all members' pods, as an update does. The old pods of the members in `hanging` hang meanwhile."""
     with processes.stopped(system, *(pod for pod in system.pods("etcd") if _number(pod) in hanging)):
         generation = system.kubectl(
             "rollout", "restart", "statefulset/etcd", "--output=jsonpath={.metadata.generation}"
@@ -111,7 +111,7 @@ def _cut_node(system: System) -> None:
 
 
 def _cut_zone(system: System, pod: Pod) -> None:
-    """Cut off all nodes of a pod's zone, for so long that Kubernetes replaces the controller and backup."""
+    """Disconnect all nodes in a pod's zone, long enough for Kubernetes to replace the controller and backup pods."""
     zone = _node_of(system, pod).zone
     _cut_off(system, [node for node in system.layout.nodes if node.zone == zone], 120)
 
@@ -138,36 +138,36 @@ def _cut_off(system: System, nodes: Sequence[Node], seconds: float) -> None:
 
 
 def lose_volumes(system: System, members: list[Pod], others: Sequence[Pod] = ()) -> None:
-    """Kill members so that they can't stop in an orderly way, and delete their volumes.
+    """Kill members without a graceful shutdown, and delete their volumes.
 
-    `others` are more pods to kill. Returns when there are new volumes.
+    `others`: additional pods to kill. Returns when the members have new volumes.
     """
     names, previous_volumes = [pod["metadata"]["name"] for pod in members], _volumes(system)
     system.kubectl("delete", "pvc", *(f"data-{name}" for name in names), "--wait=false")
     system.kubectl("delete", "pod", *names, "--grace-period=0", "--force", "--wait=false")
     for pod in (*members, *others):
-        with contextlib.suppress(CommandError):  # it has ended already
+        with contextlib.suppress(CommandError):  # the pod's processes have already exited
             processes.kill(system, pod)
     wait_for("new volumes", lambda: len(_volumes(system) - previous_volumes) == len(names))
 
 
 def _volumes(system: System) -> set[str]:
-    """Return the UIDs of the claims of etcd's members."""
+    """Return the UIDs of the etcd members' volume claims."""
     claims = ("--selector=app.kubernetes.io/name=etcd", "--output=jsonpath={.items[*].metadata.uid}")
     return set(system.kubectl("get", "pvc", *claims).split())
 
 
 def _kill_while_replacing(system: System, app: str) -> None:
-    """Kill the controller or backup while a member that lost its volume is being replaced."""
+    """Kill the controller or the backup service while a member that lost its volume is being replaced."""
     lose_volumes(system, [_follower(system)])
     wait_for("a member that is replaced", lambda: system.count_voters() < 3)
     _kill(system, system.ready_pods(f"etcd-{app}")[0])
 
 
 def _hang_nfs(system: System) -> None:
-    """Lose a volume while the NFS server hangs, and wait until a new member votes.
+    """Delete a member's volume while the NFS server hangs, and wait until the replacement member votes.
 
-    After two minutes, Kubernetes would restart the server.
+    Kubernetes would restart the NFS server if it hung for two minutes.
     """
     with processes.stopped(system, *system.nfs.pods()):
         lose_volumes(system, [_follower(system)])
@@ -177,14 +177,15 @@ def _hang_nfs(system: System) -> None:
 def _change_total(system: System) -> None:
     """Lower the total on the leader's disk, and kill a healthy member.
 
-    Then compact, as etcd does every five minutes. Within a minute after that, etcd finds out whose data are wrong.
+    Then trigger a compaction, which etcd otherwise runs every five minutes. Within a minute after the compaction, etcd
+    detects which member has corrupt data.
     """
     leader_pod, *healthy = _members(system)
     name = leader_pod["metadata"]["name"]
     volume = system.kubectl("get", "pvc", f"data-{name}", "--output=jsonpath={.spec.volumeName}")
     folder = system.kubectl("get", "pv", volume, "--output=jsonpath={.spec.local.path}")
     with processes.stopped(system, *healthy):  # without the others, the leader can't count
-        time.sleep(0.3)  # it writes to its database ten times a second
+        time.sleep(0.3)  # etcd writes to its database file ten times a second
         lower_total(Path(folder, "data/member/snap/db"))
     _kill(system, healthy[0])
     service = name.replace("-", "")
@@ -195,7 +196,7 @@ def _change_total(system: System) -> None:
 
 
 def resize(system: System, members: int) -> None:
-    """Set the number of members as `make up` does, and wait until all of them vote, and no other volume is left."""
+    """Set the number of members as `make up` does. Wait until they all vote, and surplus volumes are deleted."""
     endpoints = ",".join(f"https://etcd{member}:2379" for member in range(members))
     patch = json.dumps({"data": {"members": str(members), "endpoints": endpoints}})
     system.kubectl("patch", "configmap", "etcd-config", "--type=merge", f"--patch={patch}")
@@ -214,7 +215,7 @@ FAULTS = (
     # After an election, a replica must pass its readiness probe, which runs every 3 s.
     Fault("quorum-lost", "two members hang for 10 s", lambda it: _hang(it, _members(it)[1:], 10), max_gap=15),
     Fault("replica-killed", "a replica is killed", lambda it: _kill(it, _committer(it)), max_gap=1),
-    # Longer than its lease, so that the replica loses its receipt.
+    # The replica hangs for longer than its lease lasts, so it loses its receipt.
     Fault("replica-hangs", "a replica hangs for 20 s", lambda it: _hang(it, [_committer(it)], 20), max_gap=1),
     Fault("counter-rolled", "the counter is rolled", _roll_replicas, max_gap=1, max_errors=0),
     Fault("node-cut", "a node is cut off for 15 s", _cut_node, max_gap=None),
@@ -227,11 +228,11 @@ FAULTS = (
     ),
     Fault("etcd-rolled", "etcd is rolled", _roll_members, max_gap=1),
     Fault("rolled-with-one-hanging", "etcd is rolled, a member hangs", lambda it: _roll_members(it, [0]), 3),
-    # Kubernetes needs up to 24 s to notice that the two are not ready, and their pods need 10 s to end.
+    # Kubernetes needs up to 24 s to notice that the two members are not ready, and their pods need 10 s to terminate.
     Fault("rolled-with-two-hanging", "etcd is rolled, two hang", lambda it: _roll_members(it, [0, 1]), 60),
-    # The gaps may be as long as when a member hangs or the leader is killed. Besides, a new member must vote in time.
-    # Mostly etcd lets it serve clients only seven seconds after it has all data, because it waits for an entry that
-    # came with the Raft snapshot (`publishV3` in etcd's source).
+    # The gap goals are the same as for a hanging member and for a killed leader. In addition, the new member must vote
+    # within `max_seconds`. A new member usually serves clients only seven seconds after it has all data, because etcd
+    # waits for an entry that already arrived with the Raft snapshot (`publishV3` in etcd's source).
     Fault("volume-lost", "a volume is lost", lambda it: lose_volumes(it, [_follower(it)]), 2, 0, max_seconds=25),
     Fault("leader-volume-lost", "the leader's volume is lost", lambda it: lose_volumes(it, [leader(it)]), 3, None, 25),
     *(

@@ -1,11 +1,11 @@
-"""The answers that clients received, and a check whether they can be right."""
+"""The history of client requests, and a check that the returned values are consistent."""
 
 import itertools
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-# A message names so many values at most.
+# The maximum number of values that a message lists.
 _MAX_NAMED = 5
 
 
@@ -13,18 +13,18 @@ _MAX_NAMED = 5
 class Answer:
     """The outcome of one request."""
 
-    increment: str  # its ID; repeats with the same Idempotency-Key have the same one
-    sent_at: float  # when it was sent, by time.monotonic()
-    ended_at: float  # when it was answered, or given up
-    value: int = 0  # the total after the increment, or 0 if it got none
-    count_epoch: int = 0  # that of the value, or 0 without a value
+    increment: str  # the increment's ID, which is shared by all retries with the same Idempotency-Key
+    sent_at: float  # when the request was sent, by time.monotonic()
+    ended_at: float  # when the response arrived, or the client gave up
+    value: int = 0  # the total after the increment, or 0 if the request returned no value
+    count_epoch: int = 0  # the value's count epoch, or 0 if there is no value
     may_count: bool = True  # False if the increment was certainly not counted
     by: int = 1  # the amount to add to the total, or 0 to read it
 
 
 @dataclass(frozen=True)
 class Verdict:
-    """The problems of a history, or none if it is exact.
+    """The result of checking a history. `problems` is empty if the history is exact.
 
     `lost` has the answers whose values were lost when a new count epoch began.
     """
@@ -50,9 +50,9 @@ def examine(answers: Sequence[Answer], before: int, after: int) -> Verdict:
     Each number between the two must belong to exactly one increment. Numbers that no client received must belong to
     increments that got no value.
 
-    A new count epoch begins with an older total: larger numbers are lost, and may be returned again. An increment that
-    was first sent before that and is repeated afterwards may get its old number or a new one. So it is treated like an
-    increment without a value.
+    A new count epoch starts from an older total, so larger numbers are lost and may be returned again. An increment
+    that was first sent in the old count epoch and retried in the new one may get either its old number or a new one. It
+    is therefore treated like an increment without a value.
     """
     with_value = sorted(answered(answers), key=lambda answer: answer.count_epoch)
     first_sent: dict[str, float] = {}
@@ -91,7 +91,7 @@ def examine(answers: Sequence[Answer], before: int, after: int) -> Verdict:
 
 
 def _stale_values(with_value: Sequence[Answer], first_sent: Mapping[str, float]) -> set[int]:
-    """Return the values that are older than one that a client had received before the request."""
+    """Return the stale values, which are older than a value that some client received before the request was sent."""
     in_order = sorted((answer.ended_at, answer.count_epoch, answer.value) for answer in with_value)
     moments = [at for at, _, _ in in_order]
     largest = [(0, 0), *itertools.accumulate(((epoch, value) for _, epoch, value in in_order), max)]
@@ -103,7 +103,7 @@ def _stale_values(with_value: Sequence[Answer], first_sent: Mapping[str, float])
 
 
 def _changed_repeats(with_value: Sequence[Answer]) -> set[int]:
-    """Return the values of repeats that had received another value in the same count epoch."""
+    """Return the values of retries that differ from their increment's first value in the same count epoch."""
     first: dict[tuple[int, str], int] = {}
     return {
         one.value for one in with_value if first.setdefault((one.count_epoch, one.increment), one.value) != one.value

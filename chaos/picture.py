@@ -1,4 +1,4 @@
-"""The picture of a run: increments and errors second by second, in a panel for each fault."""
+"""The chart of a run: increments and errors per second, with one panel for each fault."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -11,7 +11,7 @@ _COLUMNS = 3
 
 
 def draw(episodes: Sequence[Episode], file: Path) -> None:
-    """Draw the picture as PNG."""
+    """Draw the chart, and save it as a PNG file."""
     rows = -(-len(episodes) // _COLUMNS)
     figure = Figure(figsize=(12, 0.6 + 1.7 * rows), layout="constrained")
     figure.suptitle(
@@ -26,6 +26,6 @@ def draw(episodes: Sequence[Episode], file: Path) -> None:
         duration = episode.recovered_at - episode.started_at
         panel.axvspan(0, duration, color="tab:orange", alpha=0.25, linewidth=0, zorder=0)
         panel.set_title(episode.fault.title, fontsize="medium")
-    for panel in list(panels):  # those without a fault
+    for panel in list(panels):  # the unused panels in the last row
         panel.set_axis_off()
     figure.savefig(file, dpi=110)

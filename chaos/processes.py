@@ -1,4 +1,4 @@
-"""Crashes and hangs of pods: this machine kills or stops their processes."""
+"""Simulated pod crashes and hangs, caused by sending SIGKILL or SIGSTOP to a pod's processes from the host."""
 
 import contextlib
 import os
@@ -19,9 +19,9 @@ def kill(system: System, pod: Pod) -> None:
 
 @contextmanager
 def stopped(system: System, *pods: Pod, then: signal.Signals = signal.SIGCONT) -> Iterator[None]:
-    """Stop the processes of pods while the block runs, so that the pods hang. Raises CommandError if one has none.
+    """Freeze the pods' processes while the block runs. Raises CommandError if a pod has no processes.
 
-    They get the signal `then` after the block.
+    After the block, the processes receive the signal given in `then`.
     """
     processes = [process for pod in pods for process in of_pod(system, pod)]
     try:
@@ -32,11 +32,11 @@ def stopped(system: System, *pods: Pod, then: signal.Signals = signal.SIGCONT) -
 
 
 def of_pod(system: System, pod: Pod) -> list[int]:
-    """Return the IDs of the processes in a pod's containers, without the one that only holds the pod's namespaces."""
+    """Return the IDs of the processes in a pod's containers, except for the pause container."""
     processes = []
     for pid in cgroups.process_ids(system.layout.cgroup):
         folder = Path("/proc", str(pid))
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the process has exited
             is_of_pod = pod["metadata"]["uid"] in (folder / "cgroup").read_text(encoding="utf-8")
             if is_of_pod and "pause" not in (folder / "cmdline").read_text(encoding="utf-8"):
                 processes.append(pid)
@@ -47,5 +47,5 @@ def of_pod(system: System, pod: Pod) -> list[int]:
 
 def _signal(processes: list[int], number: signal.Signals) -> None:
     for process in processes:
-        with contextlib.suppress(ProcessLookupError):  # it has ended by itself
+        with contextlib.suppress(ProcessLookupError):  # the process has already exited
             os.kill(process, number)

@@ -1,4 +1,4 @@
-"""The running counter on a local cluster, as its users and its operators reach it."""
+"""Access to a counter that runs on a local cluster, through HTTP, kubectl and etcdctl."""
 
 import json
 import os
@@ -24,7 +24,7 @@ from tools import commands, locks
 from tools.folders import cache_root
 from tools.waiting import wait_for
 
-# The number of each workload's pods when all is healthy.
+# The number of pods of each workload in a healthy deployment.
 POD_COUNTS = {"etcd": 3, "counter": 3, "etcd-backup": 1, "etcd-controller": 1}
 
 Pod = dict[str, Any]
@@ -32,7 +32,7 @@ Pod = dict[str, Any]
 
 @dataclass(frozen=True)
 class Bucket:
-    """The server of a deployment's bucket, and a copy of the project in which the stack has the bucket's settings."""
+    """A deployment's S3 server, and a copy of the project whose stack is configured to use that server."""
 
     server: Garage
     project: Path
@@ -40,7 +40,7 @@ class Bucket:
 
 @dataclass(frozen=True)
 class System:
-    """The counter that runs at a target, with its node port. Requests have `token`, unless it is empty."""
+    """A deployed counter and its node port. Requests send `token` as a bearer token, unless it is empty."""
 
     target: Target
     port: int
@@ -57,7 +57,7 @@ class System:
         return self.target.namespace
 
     def in_namespace(self, namespace: str, port: int | None = None) -> "System":
-        """Return what runs in another namespace of the cluster, perhaps with another node port."""
+        """Return a `System` for another namespace of the same cluster, optionally with another node port."""
         return replace(self, target=self.target.in_namespace(namespace), port=port or self.port)
 
     @property
@@ -77,17 +77,17 @@ class System:
 
     @property
     def nfs(self) -> "System":
-        """The same, but with the namespace of the NFS server that keeps the snapshots."""
+        """The `System` for the namespace of the NFS server that stores the snapshots."""
         return self.in_namespace(f"{self.namespace}-nfs")
 
     def get(self, path: str) -> requests.Response:
-        """Send one request, once, on a new connection, so that kube-proxy picks a pod each time."""
+        """Send a GET request without retries. It uses a new connection, so that kube-proxy picks a pod each time."""
         with requests.Session() as session:
-            session.trust_env = False  # a proxy for other hosts can't reach the nodes
+            session.trust_env = False  # an HTTP proxy from the environment can't reach the nodes
             return session.get(self.address + path, headers=self.headers, timeout=10)
 
     def get_json(self, path: str) -> dict[str, Any]:
-        """Return the JSON at a path. Raises CommandError if there is none."""
+        """GET a path, and return the JSON response. Raises CommandError if the request fails."""
         try:
             response = self.get(path)
             response.raise_for_status()
@@ -113,13 +113,13 @@ class System:
         return self.kubectl("exec", pod["metadata"]["name"], "--", "etcdctl", *arguments)
 
     def count_voters(self) -> int:
-        """Return how many members of etcd vote. Raises CommandError if no quorum answers."""
+        """Return the number of voting etcd members. Raises CommandError if no quorum answers."""
         members = self.etcdctl("member", "list").splitlines()
         # The last field says whether the member is a learner.
         return sum(", started, " in member and member.endswith("false") for member in members)
 
     def has_members(self, number: int) -> bool:
-        """Whether there are exactly so many members of etcd, and all are ready and vote."""
+        """Whether etcd has exactly `number` members, and all of them are ready and vote."""
         return len(self.pods("etcd")) == len(self.ready_pods("etcd")) == number == self.count_voters()
 
     def pods(self, app: str | None = None) -> list[Pod]:
@@ -151,10 +151,10 @@ class System:
             raise CommandError(f"{error}\n{pods}{events}") from error
 
     def wait_until_settled(self) -> None:
-        """Wait until nothing is left of an earlier fault. Raises CommandError if that takes too long.
+        """Wait until the effects of an earlier fault are over. Raises CommandError if that takes too long.
 
-        Then backup's journal has all increments but those of the last two seconds, and the receipts of killed replicas
-        have ended. If etcd lost all its data before that, the last values would count as missing.
+        The effects are over when the journal is less than two seconds behind, and the receipts of killed replicas have
+        expired. If etcd lost all its data any earlier, the last values would count as missing.
         """
 
         def is_journal_current() -> bool:
@@ -178,10 +178,10 @@ class System:
 def temporary_system(cluster: str, nodes: int = DEFAULT_SIZE) -> Iterator[System]:
     """Deploy a counter on a local cluster that is created for the block, and destroyed after it.
 
-    Raises CommandError. The stack is `bench`, whose pods leave room for others on a small machine.
+    The stack is `bench`, whose pods leave capacity for other pods on a small machine. Raises CommandError.
     """
     with locks.held(cache_root() / f"{cluster}.lock"):
-        _run_stack_command(cluster, "destroy", "--yes")  # what an aborted run left behind
+        _run_stack_command(cluster, "destroy", "--yes")  # clean up after an aborted run
         try:
             layout = find_or_create(cluster, nodes)
             _run_stack_command(cluster, "up")

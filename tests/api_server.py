@@ -1,4 +1,4 @@
-"""A kubeconfig, and an API server like those of Amazon's EKS, for tests of Kubernetes clients."""
+"""Helpers for testing Kubernetes clients: a kubeconfig, and a fake API server with certificates like Amazon EKS's."""
 
 import ssl
 from collections.abc import Iterator
@@ -14,7 +14,7 @@ from tests.app.identities import Flaw, Identities, strict_x509
 
 
 def write_kubeconfig(folder: Path, address: str, **cluster_fields: str) -> Path:
-    """Write a kubeconfig whose only context is `test`. `cluster_fields`: more fields of its cluster."""
+    """Write a kubeconfig whose only context is `test`. `cluster_fields` are added to its cluster entry."""
     config = {
         "clusters": [{"name": "test", "cluster": {"server": address, **cluster_fields}}],
         "users": [{"name": "test", "user": {}}],
@@ -27,9 +27,9 @@ def write_kubeconfig(folder: Path, address: str, **cluster_fields: str) -> Path:
 
 @contextmanager
 def eks_server(folder: Path) -> Iterator[tuple[FakeHttpServer, Path]]:
-    """Run a server whose authority has no key identifier, and have Python reject such authorities.
+    """Run a server whose CA has no key identifier, and turn on Python's strict X.509 checks, which reject such CAs.
 
-    Yields the server, and the file with its authority.
+    Yields the server and the path of its CA file.
     """
     identity = Identities(folder).make("kubernetes", Flaw.WITHOUT_KEY_IDENTIFIERS)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

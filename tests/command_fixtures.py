@@ -1,4 +1,4 @@
-"""Fixtures for tests of commands: each test has a home of its own, and an engine in memory."""
+"""Fixtures for tests of commands. Each test gets its own home directory, and can use an in-memory Docker engine."""
 
 import contextlib
 import fcntl
@@ -25,9 +25,10 @@ from tests.tools.in_memory_kube import InMemoryKube
 
 @pytest.fixture(autouse=True)
 def uncompiled(monkeypatch):
-    """Keep Python from compiling programs.
+    """Keep Python from caching bytecode.
 
-    Tests change a program within a second. If its size stays the same, Python would run what it compiled before.
+    Tests edit a program several times within a second. If the file size stayed the same, Python would run stale
+    bytecode.
     """
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
 
@@ -39,7 +40,7 @@ def home(tmp_path, monkeypatch):
     folder.mkdir()
     monkeypatch.setenv("HOME", str(folder))
     for variable in ("XDG_CACHE_HOME", "XDG_STATE_HOME", "KUBECONFIG", "DOCKER_HOST", "NO_PROXY", "no_proxy"):
-        monkeypatch.setenv(variable, "")  # so that it is undone, even if the test sets it
+        monkeypatch.setenv(variable, "")  # so that monkeypatch restores the variable even if the test sets it
         monkeypatch.delenv(variable)
     monkeypatch.setattr(layout, "STATE_ROOT", tmp_path / "state")
     monkeypatch.setattr(layout, "RUN_ROOT", tmp_path / "run")
@@ -61,7 +62,7 @@ def cluster():
 
 @pytest.fixture(name="engine")
 def docker_engine(monkeypatch):
-    """Return the Docker engine that all clients reach."""
+    """Return the fake Docker engine that `docker.from_env` returns during the test."""
     fake = FakeDocker()
     monkeypatch.setattr(docker, "from_env", lambda **_: fake)
     return fake
@@ -84,7 +85,7 @@ def is_reserved(name):
 
 @pytest.fixture
 def kube(monkeypatch):
-    """Return the cluster that the engine deploys to."""
+    """Return the in-memory cluster that the built-in engine deploys to."""
     fake = InMemoryKube()
     monkeypatch.setattr(builtin_engine, "Kube", lambda *_: fake)
     return fake
@@ -92,7 +93,7 @@ def kube(monkeypatch):
 
 @pytest.fixture
 def write(tmp_path):
-    """Write a program, made of pieces such as those of `small_programs`; returns the configuration to run it with."""
+    """Return a function that writes a Pulumi program from pieces (see `small_programs`), and returns its config."""
 
     def write(*pieces, stack="test"):
         folder = tmp_path / "program"
@@ -107,7 +108,7 @@ def write(tmp_path):
 
 @pytest.fixture
 def up(kube, engine):
-    """Deploy with `kube` and `engine`. Returns the outputs."""
+    """Return a function that deploys to the fake cluster and Docker engine, and returns the stack's outputs."""
 
     def up(config):
         run_isolated(BuiltinEngine(config).up)

@@ -9,11 +9,11 @@ import pytest
 
 @pytest.fixture
 def install(tmp_path, monkeypatch):
-    """Yield a function that puts a script on PATH, and returns its file. All scripts are in one folder.
+    """Yield a function that puts a stub script on PATH, and returns the script's path. All stubs share one folder.
 
-    `accepts` has extended regular expressions. The script refuses its arguments unless one of these matches all of
-    them, joined with spaces. The test then fails, even if it expects the program to fail. A script without `accepts`
-    must check its arguments itself.
+    `accepts` is a list of extended regular expressions. The stub joins its arguments with spaces, and rejects the call
+    unless one expression matches the whole string. A rejected call fails the test, even if the test expects the program
+    to fail. A stub without `accepts` must check its arguments itself.
     """
     (folder := tmp_path / "programs").mkdir()
     monkeypatch.setenv("PATH", str(folder), prepend=os.pathsep)

@@ -4,8 +4,8 @@ import itertools
 import random
 import socket
 
-# These are below the ports of outgoing connections. One of those could take a port before a program opens it, or while
-# the program is down.
+# This range is below the ephemeral ports. Otherwise, an outgoing connection could take a port before a program listens
+# on it, or while the program is down.
 _PORTS = range(20000, 30000)
 
 

@@ -13,9 +13,9 @@ from pulumi.runtime.proto.source_pb2 import StackTrace
 def quick_runs() -> Iterator[None]:
     """Skip work that no test depends on.
 
-    For each resource, Pulumi would find out which lines of code led to it, to show them in an engine. That takes a
-    fifth of a run, because pytest's own lines are among them. YAML is parsed in C where possible, and the hundreds of
-    thousands of objects of Pulumi's modules are not searched for garbage.
+    Pulumi records a stack trace for each resource, so that an engine can show it. That takes a fifth of a run, because
+    the trace includes pytest's frames, so this fixture disables it. The fixture also parses YAML in C where possible,
+    and excludes the hundreds of thousands of objects in Pulumi's modules from garbage collection.
     """
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(resource, "_get_stack_trace", StackTrace)

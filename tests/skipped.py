@@ -7,7 +7,7 @@ from collections import Counter
 from pathlib import Path
 from xml.etree import ElementTree
 
-# The Makefile has pytest write a report for each target into this folder.
+# The folder in which pytest writes a report for each `make` target.
 REPORTS = Path(".pytest_cache")
 
 # The reasons for which CI may skip a test.
@@ -15,7 +15,7 @@ ALLOWED_IN_CI = (
     r"the time limit of \S+ minutes is over.*",
     r"`make pictures` takes them",
     r"Python has Zstandard itself",
-    r"there is no Go on PATH.*",  # the test needs one that the project has not downloaded
+    r"there is no Go on PATH.*",  # the test needs a Go that this project did not download
 )
 
 

@@ -1,4 +1,4 @@
-"""A SOCKS 5 proxy (RFC 1928) that requires a password (RFC 1929), and knows host names that nobody else does."""
+"""A SOCKS 5 proxy (RFC 1928) that requires a password (RFC 1929), and resolves host names that DNS does not know."""
 
 import select
 import socket
@@ -13,7 +13,7 @@ _CONNECTED = b"\x05\x00\x00\x01" + bytes(6)
 
 @contextmanager
 def socks_proxy(routes):
-    """Yield the proxy's URL. `routes` has an address HOST:PORT for each pair of a name and a port."""
+    """Yield the proxy's URL. `routes` maps each (host name, port) pair to the HOST:PORT to connect to."""
 
     class Handler(StreamRequestHandler):
         rbufsize = 0

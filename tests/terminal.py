@@ -7,7 +7,7 @@ import pytest
 
 
 def answer_questions(monkeypatch: pytest.MonkeyPatch, answer: str) -> list[str]:
-    """Have the user give this answer to each question. Returns the list of questions, which grows with each one."""
+    """Answer every prompt with `answer`. Returns a list that collects the prompts as they are shown."""
     questions: list[str] = []
 
     def fake_input(question: str) -> str:

@@ -1,4 +1,4 @@
-"""A demonstration of the running counter for newcomers: it types commands as users do, and shows what they print.
+"""A demonstration of the running counter for newcomers. It runs commands as users do, and shows their output.
 
-It is no test: tests and `chaos` check whether everything works.
+The tour is not a test. The test suite and `chaos` check that everything works.
 """

@@ -72,7 +72,7 @@ def _run(arguments: argparse.Namespace) -> None:
 
 
 def _require_rights(system: System) -> None:
-    """Raise CommandError if the counter refuses the tour's requests. With the limit 0, nothing is counted."""
+    """Raise CommandError if the counter rejects the tour's requests. The check uses `limit=0`, so it counts nothing."""
     for path in ("/status", "/increment?limit=0"):
         with suppress(requests.RequestException):  # the tour waits for a counter that does not answer yet
             if (response := system.get(path)).status_code in (401, 403):
@@ -84,13 +84,13 @@ def _require_rights(system: System) -> None:
 
 @dataclass(frozen=True, kw_only=True)
 class DeployedSystem(System):
-    """The counter in a cluster of any kind, at one address, and with the kubectl on PATH."""
+    """A counter in any kind of cluster. It is reached at a single address, and managed with the kubectl on PATH."""
 
     host: str
 
     @property
     def kubectl_options(self) -> str:
-        """The options with which kubectl finds the counter. The kubeconfig of a local cluster has only one context."""
+        """The kubectl options that select the counter. A local cluster needs no `--context`, as it has only one."""
         context = [] if self.target.layout else ["--context", self.target.config["context"]]
         return shlex.join([*context, "--namespace", self.namespace])
 
@@ -103,10 +103,10 @@ class DeployedSystem(System):
 
 
 class Tour:
-    """A terminal that types commands, and shows what they print."""
+    """A console that runs the tour's commands, and shows their output."""
 
     def __init__(self, system: DeployedSystem, *, waits: bool) -> None:
-        """`waits`: whether the tour waits for a key before each scene."""
+        """`waits`: whether the tour waits for Enter before each scene."""
         self.console = Console(width=110, record=True, highlight=False)
         self._system = system
         self._waits = waits
@@ -138,7 +138,7 @@ class Tour:
 
     def _explain(self, text: str) -> None:
         if self._waits:
-            with suppress(EOFError):  # Ctrl-D is a key, too
+            with suppress(EOFError):  # treat Ctrl-D like Enter
                 input("\n[Enter] ")
         self.console.print(f"\n[bold]{text}")
 
@@ -156,7 +156,7 @@ class Tour:
 
     @contextmanager
     def _checked_increments(self) -> Iterator[None]:
-        """Have clients increment while the block runs, and until all is healthy again. Then check the values."""
+        """Have clients increment during the block and until the system is healthy again. Then check the values."""
         before, started_at = self._system.fetch_total(), time.monotonic()
         with incrementing(self._system, CLIENTS) as answers:
             wait_for("an increment", lambda: answered(answers))

@@ -1,6 +1,7 @@
-"""A port of this machine that leads to a workload's pods, through the API server.
+"""A local port that forwards connections to a workload's pods through the API server.
 
-`kubectl port-forward` stays with one pod, and ends with it. Here, each new connection goes to a pod that is ready then.
+`kubectl port-forward` is tied to one pod, and exits when that pod ends. This tunnel instead picks a ready pod for each
+new connection.
 """
 
 import select

@@ -1,4 +1,4 @@
-"""The conditions under which `make chaos` fails, without a cluster."""
+"""Tests of the conditions under which `make chaos` fails. They need no cluster."""
 
 from argparse import Namespace
 from contextlib import nullcontext

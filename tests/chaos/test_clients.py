@@ -1,4 +1,4 @@
-"""The clients, with a counter in this process. It fails one request in three, in every way that the real one may."""
+"""The chaos clients, tested against a fake counter that fails a third of the requests as the real one might."""
 
 import json
 import threading
@@ -17,11 +17,11 @@ from tools.waiting import wait_for
 
 class Counter(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True  # else the body waits for the headers to be acknowledged
+    disable_nagle_algorithm = True  # otherwise the body is delayed until the headers are acknowledged
 
     lock = threading.Lock()
     count = requests = 0
-    results: dict[str, int] = {}  # noqa: RUF012 - of the one counter that there is
+    results: dict[str, int] = {}  # noqa: RUF012 - shared by all requests on purpose
 
     def do_GET(self):
         with self.lock:

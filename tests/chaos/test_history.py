@@ -1,4 +1,4 @@
-"""Histories that are exact, and others. Unless a test says otherwise, the total went from 10 to 13."""
+"""The history check, with exact and inexact histories. Unless a test says otherwise, the total goes from 10 to 13."""
 
 import pytest
 
@@ -6,7 +6,7 @@ from chaos.history import Answer, examine, longest_gap
 
 
 def answer(value=0, increment=None, sent=1.0, ended=2.0, epoch=1, may_count=True, by=1):
-    """Return an answer. Without `increment`, it belongs to an increment of its own."""
+    """Return an answer. By default, its increment ID is derived from the other arguments."""
     return Answer(increment or f"{value} at {ended} by {by}", sent, ended, value, epoch if value else 0, may_count, by)
 
 
@@ -18,11 +18,11 @@ EXACT = [answer(11), answer(12), answer(13)]
     [
         EXACT,
         [answer(11), answer(13), answer()],  # an increment without a value was counted
-        [*EXACT, answer()],  # and here it was not counted
+        [*EXACT, answer()],  # an increment without a value was not counted
         [*EXACT, answer(may_count=False)],
-        [answer(11, "a"), answer(12), answer(13), answer(11, "a", sent=3, ended=4)],  # a repeat
+        [answer(11, "a"), answer(12), answer(13), answer(11, "a", sent=3, ended=4)],  # a retry
         [answer(0, "a"), answer(12, sent=3, ended=4), answer(11, "a", sent=5, ended=6), answer(13, sent=5, ended=6)],
-        [answer(12, sent=1, ended=3), answer(11, sent=2, ended=4), answer(13, sent=2, ended=4)],  # at the same time
+        [answer(12, sent=1, ended=3), answer(11, sent=2, ended=4), answer(13, sent=2, ended=4)],  # concurrent
     ],
 )
 def test_exact_history_has_no_problems(answers):
@@ -53,7 +53,7 @@ def test_increments_may_add_more_than_one():
 
 
 def test_values_older_than_returned_ones_are_found():
-    """These may be values of reads or of increments."""
+    """Both reads and increments can return stale values."""
     reads = [answer(10, by=0), answer(13, sent=3, by=0)]
     assert examine([*EXACT, *reads], 10, 13).problems == []
     problem = "older than a value that was returned before the request"
@@ -62,7 +62,7 @@ def test_values_older_than_returned_ones_are_found():
 
 
 def test_new_count_epoch_may_repeat_lost_values():
-    """The new epoch began with 11. The key `a` was counted before that. `b` was lost, and counted again."""
+    """The new count epoch starts from 11. The increment with key `a` survived, while `b` was lost and recounted."""
     before = [answer(11, "a"), answer(12, "b"), answer(13, ended=2.5)]
     after = [
         answer(12, sent=5, ended=6, epoch=2),
@@ -76,7 +76,7 @@ def test_new_count_epoch_may_repeat_lost_values():
     assert verdict.problems == []
     assert [one.value for one in verdict.lost] == [12, 13]
     assert examine([*before, *after, answer(14, "c", sent=9, ended=10, epoch=2)], 10, 14).problems != []
-    assert examine([*before, *after, answer(14, sent=11, ended=12, epoch=1)], 10, 14).problems != []  # of the old epoch
+    assert examine([*before, *after, answer(14, sent=11, ended=12, epoch=1)], 10, 14).problems != []  # old count epoch
 
 
 def test_longest_gap_is_between_values():

@@ -1,4 +1,4 @@
-"""Kubernetes' control plane, with a new deployment of the program for each test."""
+"""Fixtures that run a Kubernetes control plane, and deploy a new stack of the Pulumi program for each test."""
 
 import itertools
 import shutil
@@ -29,19 +29,19 @@ from tools import conda_forge, etcd_programs
 from tools.errors import safe_print
 from tools.waiting import wait_for
 
-# A namespace can't be emptied within a test's time, so each stack has another one, and another port on all nodes.
+# Emptying a namespace takes too long for a test, so each stack gets its own namespace and its own node port.
 _NUMBERS = itertools.count()
 _FIRST_NODE_PORT = 30000
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup():
-    skip_after(share=0.5)  # the tests on a local cluster come later, and the most important ones must have time
+    skip_after(share=0.5)  # leave time for the most important tests on a local cluster, which run later
 
 
 @pytest.fixture(scope="session")
 def programs():
-    """The folder with Kubernetes' programs. `make up` uses the same ones, and the same etcd."""
+    """The folder with the Kubernetes binaries. `make up` uses the same binaries, and the same etcd."""
     if not conda_forge.runs_here():
         pytest.skip("Kubernetes' programs are for Linux on x86-64")
     etcd_programs.build()
@@ -53,7 +53,7 @@ def stateful_set_controller():
     """A program that replaces Kubernetes' StatefulSet controller, or None. Modules may override it."""
 
 
-@pytest.fixture(scope="module")  # the tests on a local cluster need its memory
+@pytest.fixture(scope="module")  # free the control plane's memory before the tests on a local cluster run
 def kubeconfig(programs, stateful_set_controller, tmp_path_factory):
     with control_plane.running(
         programs, tmp_path_factory.mktemp("control-plane"), stateful_set_controller
@@ -89,7 +89,8 @@ def new_stack(programs, kubeconfig, nodes, tmp_path, monkeypatch):
 def make(new_stack, tmp_path, monkeypatch, capsys):
     """Return a function that runs a command for the stack `b` or `c`, and returns its error, or "" if it succeeds.
 
-    It waits for no pod, and asks none. The command `program` runs the program without the checks of `make`.
+    The command neither waits for pods nor sends requests to them. The special command `program` runs the Pulumi program
+    directly, without the checks that `make` adds.
     """
     new_stack.nodes.add("a")
     shutil.copy(ROOT / "Pulumi.yaml", tmp_path)
@@ -133,7 +134,7 @@ def stack(new_stack, zones):
 
 @pytest.fixture
 def kubernetes_api(stack, monkeypatch):
-    """The controller's own access to Kubernetes, with the rights of its pod."""
+    """The controller's Kubernetes client, with the permissions of the controller's service account."""
     monkeypatch.setattr(config, "load_incluster_config", lambda: None)
     monkeypatch.setattr(client.Configuration, "_default", stack.configuration("etcd-controller"))
     return KubernetesApi(stack.namespace)
@@ -141,7 +142,7 @@ def kubernetes_api(stack, monkeypatch):
 
 @pytest.fixture
 def members(stack, kubernetes_api, monkeypatch):
-    """The members of `stack`, while the controller runs. It does not slow down while all is well."""
+    """The simulated members of `stack`, with a running controller that polls at full speed even when idle."""
     monkeypatch.setattr("controller.controller._IDLE_INTERVAL", 0)
     members = Members(stack, kubernetes_api)
     with members.running():

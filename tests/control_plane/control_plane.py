@@ -16,7 +16,8 @@ from tools.waiting import wait_for
 # The context in the kubeconfig.
 CONTEXT = "control-plane"
 
-# The controllers that make, replace and delete pods, and what these need. That of StatefulSets is added later.
+# The controllers that create, replace and delete pods and the objects that pods depend on. `running` adds the
+# StatefulSet controller.
 _CONTROLLERS = (
     "clusterrole-aggregation-controller",  # fills the ClusterRole `admin`
     "deployment-controller",
@@ -33,13 +34,13 @@ _CONTROLLERS = (
     "taint-eviction-controller",
 )
 
-# The password of the tests and of the controllers. The API server listens on 127.0.0.1 only.
+# The bearer token that the tests and the controllers use. The API server listens only on 127.0.0.1.
 _TOKEN = "administrator"
 
 
 @contextmanager
 def running(kubernetes: Path, folder: Path, stateful_set_controller: Path | None) -> Iterator[Path]:
-    """Run the control plane while the block runs, and yield its kubeconfig. The folder gets the logs and all data.
+    """Run the control plane while the block runs, and yield its kubeconfig. Logs and data are written to `folder`.
 
     `stateful_set_controller` replaces the built-in one. Raises CommandError if the API server does not answer.
     """
@@ -69,14 +70,14 @@ def running(kubernetes: Path, folder: Path, stateful_set_controller: Path | None
             "--bind-address=127.0.0.1",
             "--advertise-address=127.0.0.1",
             f"--secure-port={port}",
-            f"--cert-dir={certificate.parent}",  # where it makes its own certificate
+            f"--cert-dir={certificate.parent}",  # the API server creates a self-signed certificate there
             "--service-cluster-ip-range=10.99.0.0/16",
             "--authorization-mode=RBAC",
             "--token-auth-file=tokens.csv",
             "--service-account-issuer=https://kubernetes.default.svc",
             "--service-account-key-file=accounts.key",
             "--service-account-signing-key-file=accounts.key",
-            # The API server refuses to be an endpoint of the Service `kubernetes` on 127.0.0.1.
+            # The API server refuses to register 127.0.0.1 as an endpoint of the Service `kubernetes`.
             "--endpoint-reconciler-type=none",
         )
         wait_for(
@@ -94,8 +95,8 @@ def running(kubernetes: Path, folder: Path, stateful_set_controller: Path | None
             "kube-controller-manager",
             *as_client,
             f"--controllers={','.join(controllers)}",
-            "--node-monitor-grace-period=24h",  # nodes send no heartbeats, and a test says when one is lost
-            "--flex-volume-plugin-dir=volume-plugins",  # it would make one in /usr
+            "--node-monitor-grace-period=24h",  # simulated nodes send no heartbeats; tests mark them as lost
+            "--flex-volume-plugin-dir=volume-plugins",  # by default, this folder is created under /usr
         )
         yield kubeconfig
 

@@ -12,7 +12,7 @@ from tests.control_plane.nodes import Nodes
 
 _DRIVER = "disks.example.com"
 
-# With this annotation of a claim, the scheduler asks for a volume that the pod's node can use.
+# The scheduler sets this annotation on a claim to request a volume that the pod's node can use.
 _SELECTED_NODE = "volume.kubernetes.io/selected-node"
 
 
@@ -33,7 +33,7 @@ class Disks:
             )
 
     def serve(self, namespace: str) -> None:
-        """Create the disks that a namespace's claims wait for, and attach those that Kubernetes asks for."""
+        """Create disks for a namespace's pending claims, and complete the pending volume attachments."""
         for claim in self._core.list_namespaced_persistent_volume_claim(namespace).items:
             name, node = f"disk-{claim.metadata.uid}", (claim.metadata.annotations or {}).get(_SELECTED_NODE)
             if node and self.newest.get(claim.metadata.name) != name:
@@ -41,7 +41,7 @@ class Disks:
                 self.newest[claim.metadata.name] = name
         for attachment in self._storage.list_volume_attachment().items:
             if not attachment.status.attached:
-                with suppress(ApiException):  # Kubernetes has changed its mind
+                with suppress(ApiException):  # Kubernetes has deleted the attachment meanwhile
                     self._storage.patch_volume_attachment_status(
                         attachment.metadata.name, {"status": {"attached": True}}
                     )

@@ -1,4 +1,4 @@
-"""Simulated kubelets. A thread reports to the API server what they would about the pods on their nodes."""
+"""Simulated kubelets. One thread reports the status of all pods to the API server, as real kubelets would."""
 
 import json
 import threading
@@ -16,22 +16,22 @@ from ha_counter.kube.cluster import Object, is_ready
 from tests.control_plane.disks import Disks
 from tests.control_plane.nodes import Nodes
 
-# Seconds between two passes through all pods.
+# Polling interval for pods, in seconds.
 _INTERVAL = 0.1
 
-# The API server's answers if a pod is gone, or was changed meanwhile. The next pass gets the pod as it is.
+# HTTP status codes for a pod that was deleted or changed concurrently. The next poll gets the pod's current state.
 _OUTDATED = (404, 409)
 
 
 @dataclass(frozen=True)
 class Pod:
-    """A pod as the API server has it.
+    """A summary of a pod object from the API server.
 
     Attributes:
-        workload: What it belongs to, like `etcd`: its label `app.kubernetes.io/name`.
-        revision: The same for all pods that were made from the same template.
-        node: "" until the pod is bound to one.
-        is_ready: Its condition `Ready`.
+        workload: The value of the label `app.kubernetes.io/name`, such as `etcd`.
+        revision: The hash of the pod template.
+        node: The node's name, or "" until the pod is scheduled.
+        is_ready: Whether the `Ready` condition is true.
     """
 
     name: str
@@ -47,9 +47,9 @@ class Kubelets:
     """All kubelets, for the pods of some namespaces. Tests may change the attributes at any time.
 
     Attributes:
-        readiness_probe: Returns whether a pod that runs is ready.
+        readiness_probe: Returns whether a running pod is ready.
         pre_stop_hook: Called before a pod ends. The pod runs until the hook returns or the grace period is over.
-        disks: The storage driver, which works in the same thread.
+        disks: The storage driver, which runs in the kubelets' thread.
     """
 
     def __init__(self, api: client.ApiClient, nodes: Nodes, namespaces: Sequence[str]) -> None:
@@ -65,7 +65,7 @@ class Kubelets:
 
     @contextmanager
     def running(self) -> Iterator[None]:
-        """Simulate the nodes while the block runs. Raises what a probe has raised."""
+        """Simulate the kubelets while the block runs. Re-raises any exception from `readiness_probe`."""
         with ThreadPoolExecutor() as threads:
             self._loop = threads.submit(self._run)
             try:
@@ -75,7 +75,7 @@ class Kubelets:
                 self._loop.result()
 
     def pods(self, workload: str) -> list[Pod]:
-        """Return the pods of a workload. Raises what a probe has raised."""
+        """Return the pods of a workload. Re-raises any exception from `readiness_probe`."""
         if self._loop.done():
             self._loop.result()
         return [pod for each in self._list() if (pod := _pod(each)).workload == workload]
@@ -92,14 +92,14 @@ class Kubelets:
                         raise
 
     def _list(self) -> list[Object]:
-        """Return all pods as plain JSON. The client would need most of a processor to make objects of them."""
+        """Return all pods as plain JSON, because deserializing them into client objects would use most of a CPU."""
         answers = (self._core.list_namespaced_pod(each, _preload_content=False) for each in self._namespaces)
         return [live for answer in answers for live in json.loads(answer.data)["items"]]
 
     def _serve(self, live: Object, pod: Pod) -> None:
         if not pod.node:
             return
-        passes_probe = self.readiness_probe(pod)  # first, because a node that is lost meanwhile reports nothing
+        passes_probe = self.readiness_probe(pod)  # probe first, because the node may be lost during the probe
         if pod.node in self._nodes.lost:
             if pod.is_ready:
                 # Kubernetes changes only `Ready`: MarkPodsNotReady in its pkg/controller/util/node/controller_utils.go
@@ -113,10 +113,10 @@ class Kubelets:
 
     def _has_stopped(self, live: Object, pod: Pod) -> bool:
         if pod.uid not in self._hooks:
-            # If the test has failed, a hook may wait forever. Therefore nothing waits for its thread.
+            # If the test has failed, a hook may block forever, so it runs in a daemon thread that is never joined.
             self._hooks[pod.uid] = threading.Thread(target=self.pre_stop_hook, args=(pod,), daemon=True)
             self._hooks[pod.uid].start()
-        # This is the end of the grace period, with the part of a second cut off.
+        # `deletionTimestamp` is the end of the grace period, truncated to whole seconds, so add one second.
         end = datetime.fromisoformat(live["metadata"]["deletionTimestamp"]) + timedelta(seconds=1)
         return not self._hooks[pod.uid].is_alive() or datetime.now(UTC) > end
 
@@ -155,7 +155,7 @@ def _pod(live: Object) -> Pod:
         name=live["metadata"]["name"],
         uid=live["metadata"]["uid"],
         workload=labels["app.kubernetes.io/name"],
-        # The first is the label of a StatefulSet's pods, the second that of a Deployment's.
+        # StatefulSet pods have the first label, and Deployment pods have the second.
         revision=labels.get("controller-revision-hash") or labels["pod-template-hash"],
         node=live["spec"].get("nodeName", ""),
         is_ready=is_ready(live),

@@ -1,4 +1,4 @@
-"""Simulated members of etcd, with the real controller."""
+"""Simulated etcd members, managed by the real controller."""
 
 import itertools
 import threading
@@ -23,20 +23,21 @@ from tools.waiting import wait_for
 
 _CLUSTER = 7
 
-# Seconds between two looks of a launcher for its pod.
+# Interval at which the simulated launchers poll for pods without data, in seconds.
 _INTERVAL = 0.2
 
 
 class Members:
-    """The members of a stack. At first all have their data. Those with a new volume ask the controller how to start.
+    """A stack's members. Initially, all have data. A member with a new volume asks the controller how to start.
 
     Attributes:
         is_working: Returns whether the member in a pod works, and reaches the others. Tests may change it at any time.
-        has_expired: Returns whether a pod's certificate has expired. Its member then reaches only others like it.
+        has_expired: Returns whether a pod's certificate has expired. Such a member reaches only other members
+            with expired certificates.
         stopped: The pods whose members have stopped, in this order.
-        quorums_lost: The names of the members that stopped although the others were no quorum without them.
-        leader: The number of the member that leads, whenever it serves.
-        listed: etcd's list of members, by their numbers.
+        quorums_lost: The names of the members that stopped although that cost etcd its quorum.
+        leader: The number of the member that is the leader whenever it is serving.
+        listed: etcd's member list, by member number.
     """
 
     has_tls = False
@@ -61,7 +62,7 @@ class Members:
 
     @contextmanager
     def running(self) -> Iterator[None]:
-        """Run the controller and the members' launchers while the block runs. Raises what these have raised."""
+        """Run the controller and the members' launchers while the block runs. Re-raises their exceptions."""
         is_over = threading.Event()
         with ThreadPoolExecutor(2) as threads:
             tasks = [threads.submit(self.controller.run, is_over), threads.submit(self._launch, is_over)]
@@ -92,7 +93,7 @@ class Members:
         return MemberAnswers(dict.fromkeys(running, _CLUSTER), statuses, quorum, expired)
 
     def change_membership(self, change: MembershipChange, _facts: object) -> bool:
-        """Change etcd's list, and return whether etcd accepts that. It allows only one learner at a time."""
+        """Change the member list, and return whether etcd accepts the change. etcd allows one learner at a time."""
         match change:
             case Add(member) if all(each.is_voter for each in self.listed.values()):
                 self._list(ListedMember(next(self._ids), member, is_voter=False, is_unstarted=True))
@@ -108,7 +109,7 @@ class Members:
         """Return no client, because the controller needs one only for TLS and alarms."""
 
     def serving(self) -> dict[str, int]:
-        """Return the members that serve clients, by their pods' UIDs: the voters that run, if they are a quorum."""
+        """Return the numbers of the serving members by pod UID. Running voters serve if they form a quorum."""
         voters = {number for number, each in self.listed.items() if each.is_voter}
         running = {uid: number for uid, number in self._running_etcd().items() if number in voters}
         expired = {pod.uid for pod in self._working_pods() if self.has_expired(pod)}

@@ -11,7 +11,7 @@ from tools.waiting import wait_for
 
 MILLICORES, MEBIBYTES = 4000, 16384
 
-# Each node has a new name, so that objects of earlier tests refer to none of a later test.
+# Node names are never reused, so that objects left by an earlier test can't refer to a later test's nodes.
 _NUMBERS = itertools.count(1)
 
 
@@ -19,7 +19,7 @@ class Nodes:
     """All nodes of the cluster.
 
     Attributes:
-        zones: The zone of each node, by its name. It is empty if the node has no such label.
+        zones: The zone of each node, by its name. The zone is "" if the node has no zone label.
         lost: The nodes whose kubelets don't answer, so their pods can't end.
     """
 
@@ -44,7 +44,7 @@ class Nodes:
         return name
 
     def lose(self, name: str) -> None:
-        """Have a node stop answering, and Kubernetes notice that. Its last report says that it uses its disks."""
+        """Make a node unreachable, and wait until Kubernetes notices. Its disks stay marked as in use."""
         self.lost.add(name)
         attached = [volume.name for volume in self._core.read_node(name).status.volumes_attached or []]
         self._report(name, is_ready=False, volumesInUse=attached)

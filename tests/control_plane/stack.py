@@ -1,4 +1,4 @@
-"""The program's stack on the control plane, and what people do to it."""
+"""A stack of the Pulumi program on the test control plane, and the operations that users perform on it."""
 
 import subprocess
 from pathlib import Path
@@ -22,12 +22,12 @@ from tools.kube.kube import Kube
 
 _IMAGES = ("counter", "etcd", "controller", "backup", "nfs")
 
-# The API server's answer to an eviction that a PodDisruptionBudget forbids.
+# The HTTP status of an eviction that a PodDisruptionBudget forbids.
 _TOO_MANY_REQUESTS = 429
 
 
 def image(name: str, version: int = 1) -> str:
-    """Return a reference to an image. Nobody pulls it."""
+    """Return an image reference. The image does not exist, and is never pulled."""
     return f"example.com/{name}@sha256:{version:064}"
 
 
@@ -35,9 +35,9 @@ class Stack:
     """A stack in a namespace of its own.
 
     Attributes:
-        kube: The API server.
+        kube: The Kubernetes client.
         nodes: The nodes of the cluster.
-        kubelets: They run its pods.
+        kubelets: The simulated kubelets that run the stack's pods.
     """
 
     def __init__(self, kubeconfig: Path, kubectl: Path, nodes: Nodes, namespace: str, node_port: int) -> None:
@@ -63,12 +63,12 @@ class Stack:
         run_isolated(BuiltinEngine(stack_config.load("dev", self._settings)).up)
 
     def apply(self, **settings: str) -> None:
-        """Do what `make up` does, but wait for no pod."""
+        """Do what `make up` does, but don't wait for pods."""
         with patch.object(rollout, "wait"):
             self.up(**settings)
 
     def target(self, **settings: str) -> Target:
-        """Return what `make` passes to its commands, if the stack's file has these settings changed."""
+        """Return the `Target` that `make` would pass to its commands if the stack's config had these settings."""
         return Target(stack_config.load("dev", self._settings | settings), None)
 
     def remove(self) -> None:
@@ -93,7 +93,7 @@ class Stack:
         subprocess.run(["bash", "-e", "-c", commands], env=environment, check=True, timeout=300)
 
     def configuration(self, account: str) -> client.Configuration:
-        """Return the configuration with which pods of a service account reach the API server."""
+        """Return a Kubernetes client configuration that authenticates as a service account."""
         ours = self._client.configuration
         configuration = client.Configuration(host=ours.host)
         configuration.ssl_ca_cert = ours.ssl_ca_cert

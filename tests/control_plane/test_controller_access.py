@@ -1,4 +1,4 @@
-"""The controller's access to Kubernetes, with the rights that the program gives to its pod."""
+"""The controller's Kubernetes client, with the permissions that the Pulumi program grants to the controller's pod."""
 
 from controller.decision import DeletePod, Scale
 from tools.waiting import wait_for
@@ -15,7 +15,8 @@ def test_controller_reads_replaces_and_adds_pods(kubernetes_api):
         lambda: kubernetes_api.observe(3).pod_uids.get(2, before.pod_uids[2]) != before.pod_uids[2],
     )
 
-    # Kubernetes refuses to scale if it has written the StatefulSet's status meanwhile, and the controller repeats it.
+    # Scaling fails with a conflict if Kubernetes has just updated the StatefulSet's status. Retry, as the controller
+    # does.
     wait_for("etcd-3 is added", lambda: 3 in kubernetes_api.observe(3).pod_uids or scale_to_four(kubernetes_api))
 
 

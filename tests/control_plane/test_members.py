@@ -27,7 +27,7 @@ def stateful_set_controller(request):
 
 @pytest.fixture
 def first(stack):
-    """The members' first pods, by number."""
+    """The members' original pods, by member number."""
     return {number_of(pod): pod for pod in stack.pods("etcd")}
 
 
@@ -48,7 +48,7 @@ def is_first(pod, first):
 
 
 def untouched(stack, first):
-    """Return the members whose first pods nobody has deleted."""
+    """Return the members whose original pods have not been deleted."""
     return {number_of(pod) for pod in stack.pods("etcd") if is_first(pod, first)}
 
 
@@ -57,7 +57,7 @@ def wait_until_ready(stack, count):
 
 
 def wait_until_replaced(stack, first, size=3):
-    """Wait until all members have other pods, which are ready."""
+    """Wait until every member has a new pod that is ready."""
 
     def are_replaced():
         pods = stack.kubelets.pods("etcd")
@@ -67,7 +67,7 @@ def wait_until_replaced(stack, first, size=3):
 
 
 def begin_failing_update(stack, members, first):
-    """Update to a release whose members don't work. Return the two members that it has not reached."""
+    """Start an update to a release whose members don't work. Return the two members that are not updated yet."""
     members.is_working = lambda pod: pod.revision == first[0].revision
     update(stack)
     wait_for("a member is updated", lambda: any(pod.revision != first[0].revision for pod in stack.pods("etcd")))
@@ -140,7 +140,7 @@ def test_update_waits_for_a_lost_node(stack, members, first):
 
 
 def test_update_reaches_members_that_only_it_can_repair(stack, members, first):
-    """For example, because they have too little memory."""
+    """All members are down until they are updated, for example because their memory limit is too low."""
     members.is_working = lambda pod: not is_first(pod, first)
     wait_until_ready(stack, 0)
 
@@ -161,7 +161,7 @@ def test_update_replaces_ready_members_with_expired_certificates(stack, members,
 
 
 def test_failing_update_does_not_spread_during_a_hang(stack, members, first):
-    """While one more member hangs, there is no quorum, so no member is ready."""
+    """When a second member hangs, etcd loses its quorum, so no member is ready."""
     others, is_old = begin_failing_update(stack, members, first), members.is_working
 
     members.is_working = lambda pod: is_old(pod) and number_of(pod) != min(others)

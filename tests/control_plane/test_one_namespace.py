@@ -1,4 +1,4 @@
-"""`createNamespace`, and an account that has the ClusterRole `admin` in one namespace and nothing else."""
+"""Tests of `createNamespace`, with an account whose only permission is the ClusterRole `admin` in one namespace."""
 
 import re
 
@@ -17,7 +17,7 @@ ONE_NAMESPACE = {"createNamespace": "false", "snapshotVolume": "claim"}
 
 @pytest.fixture
 def team(new_stack, kubeconfig, tmp_path):
-    """Create the namespace and the team's account, as an administrator does. Return the setting with its kubeconfig."""
+    """Create the namespace and the team's account, as an administrator would. Return the `kubeconfig` setting."""
     new_stack.kubectl("create", "namespace", new_stack.namespace)
     new_stack.kubectl("create", "rolebinding", "team", "--clusterrole=admin", "--user=team")
     content = yaml.safe_load(kubeconfig.read_text())
@@ -85,7 +85,7 @@ def test_default_tells_the_team_about_the_setting(make, new_stack, team, command
     assert "`createNamespace` to false" in make(command, "b", **team, **changes)
 
     assert our_objects(new_stack) == []
-    assert make("up", "b", **team, **ONE_NAMESPACE) == ""  # the stack has remembered no setting of the refused run
+    assert make("up", "b", **team, **ONE_NAMESPACE) == ""  # the refused run left no fixed settings in the state
 
 
 @pytest.mark.parametrize("command", ["up", "program"])

@@ -1,4 +1,4 @@
-"""The way to other volumes for the members that docs/operations.md shows."""
+"""The procedure in docs/operations.md for moving the members to other volumes."""
 
 import pytest
 
@@ -27,7 +27,7 @@ def test_members_get_larger_volumes_one_by_one(stack, request, monkeypatch):
     stack.up(etcdStorage="4Gi")
     assert claims(stack) == old_claims
 
-    members = request.getfixturevalue("members")  # only now, because `down` deletes the controller's account
+    members = request.getfixturevalue("members")  # not earlier, because `down` deletes the controller's account
     for member in range(3):
         replace_member.replace(stack.target().deployment, member, yes=True)
 

@@ -1,4 +1,4 @@
-"""A namespace that a stack shares with another one, or with a team. It changes nothing that belongs to these."""
+"""A stack that shares its namespace with another stack or with a team must not change their objects."""
 
 import re
 
@@ -11,7 +11,7 @@ OWNER = "ha-counter/owner"
 
 
 def objects(stack):
-    """Return the objects that stacks have made in both namespaces, with what a stack could change in them."""
+    """Return the labels and the owner annotation of each object that a stack created in either namespace, by UID."""
     return {
         item["metadata"]["uid"]: (item["metadata"].get("labels"), item["metadata"].get("annotations", {}).get(OWNER))
         for namespace in (stack.namespace, f"{stack.namespace}-nfs")
@@ -53,7 +53,7 @@ def test_deployment_of_earlier_release_gets_its_mark(make, new_stack):
     assert objects(new_stack) == marked
 
     new_stack.kubectl("annotate", "configmap", "etcd-cluster", f"{OWNER}-")
-    new_stack.kubectl("label", "statefulset", "etcd", "ha-counter/stack-")  # as if the Pulumi CLI had made it
+    new_stack.kubectl("label", "statefulset", "etcd", "ha-counter/stack-")  # as if the Pulumi CLI had created it
     for command in ("up", "program", "destroy"):
         assert "belongs to a stack of an earlier release" in make(command, "c")
 

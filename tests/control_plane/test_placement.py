@@ -1,4 +1,4 @@
-"""Deployments in clusters with zones: where their pods run, what `make` says about that, and `make move-member`."""
+"""Pod placement in clusters with zones, the placement problems that `make` reports, and `make move-member`."""
 
 import re
 import shlex
@@ -89,7 +89,7 @@ def test_move_to_the_same_node_fails(stack, move):
     with pytest.raises(CommandError, match=f"was not moved: its node {node_of(stack, 1)} is the best place"):
         move(1)
 
-    stack.nodes.add("d", pods=0)  # only the scheduler knows that it has no room
+    stack.nodes.add("d", pods=0)  # only the scheduler knows that this node has no capacity
     wait_for("the new node", lambda: len(placement.read(stack.kube, stack.namespace).available_nodes) == 4)
     with pytest.raises(CommandError, match=f"has landed on node {node_of(stack, 1)} in zone ., where it was before"):
         move(1)
@@ -120,7 +120,7 @@ def test_move_without_a_free_zone_is_refused(stack, move):
 
 
 def test_members_grow_and_restart_within_the_zones_limit(stack, members):
-    """The limit grows with the number of members, and a lost zone does not lower it."""
+    """The per-zone member limit grows with the number of members, and does not drop when a zone is lost."""
     stack.up(spread="zones")
     stack.up(etcdMembers="5")
     wait_for("five members", lambda: len(members.serving()) == 5)
@@ -165,7 +165,7 @@ def test_suggested_taint_frees_volume_of_lost_node(new_stack, volume, workload, 
 
 
 def test_replaced_claim_takes_backup_to_another_zone(new_stack):
-    """These are the commands in docs/placement.md."""
+    """The test runs the commands in docs/placement.md."""
     stack = new_stack
     for zone in "abc":
         stack.nodes.add(zone)

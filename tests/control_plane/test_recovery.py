@@ -1,4 +1,4 @@
-"""The runbook's steps that depend on what a real API server still has."""
+"""The runbook steps that depend on which objects remain in a real API server."""
 
 import re
 
@@ -28,7 +28,7 @@ def install_prometheus_kinds(stack):
 
 
 def forget_resources(stack):
-    """Do what `pulumi state delete --all` does. The built-in engine then refuses the objects, as Pulumi's would."""
+    """Simulate `pulumi state delete --all`. The built-in engine then refuses the existing objects, as Pulumi would."""
     for item in stack.kube.list_all(selector=f"{STACK_LABEL}=dev"):
         stack.kube.patch(item, {"metadata": {"labels": {STACK_LABEL: None}}}, "tests")
     stack.target().config.state_file.unlink()

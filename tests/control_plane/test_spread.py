@@ -1,6 +1,6 @@
-"""Where Kubernetes' scheduler puts the members of new deployments, in clusters that others use, too.
+"""Tests of where the Kubernetes scheduler places a new deployment's members, in clusters shared with other tenants.
 
-Members stay where they were first put, because volumes can't move.
+The initial placement matters because a member's volume can't move, so the member stays where it was first scheduled.
 """
 
 import random
@@ -20,15 +20,15 @@ from tools.waiting import wait_for
 DEPLOYMENTS = 40
 NAMESPACE = "default"
 
-# In these tests, a cluster is given as the zone of each node.
+# These tests describe a cluster by listing each node's zone, so "aab" means two nodes in zone a and one in zone b.
 NO_ZONES = ["", "", ""]
 
 
 @pytest.fixture
 def deploy(api, nodes):
-    """Return a function that makes new nodes, and deploys members to them again and again.
+    """Return a generator function that creates nodes, and repeatedly schedules a set of members on them.
 
-    It yields the members' nodes of each deployment, with "" for a member that stays pending.
+    For each round, it yields the list of the members' nodes, with "" for a member that stays pending.
     """
     core, dice = client.CoreV1Api(api), random.Random(1)
     wait_for("the default account", lambda: core.list_namespaced_service_account(NAMESPACE).items)
@@ -64,7 +64,7 @@ def other_tenant(node, share):
 
 @cache
 def member_pod(**settings):
-    """Return a member's pod as the program defines it, but only with what the scheduler looks at."""
+    """Return a member's pod as the Pulumi program defines it, reduced to the fields that the scheduler uses."""
     objects = run_isolated(lambda: list_resources(stack_config.load("dev", settings))).objects
     [stateful_set] = [each for each in objects if (each["kind"], each["metadata"]["name"]) == ("StatefulSet", "etcd")]
     template = stateful_set["spec"]["template"]
@@ -79,7 +79,7 @@ def changed(pod, **spec):
 
 
 def per_zone(nodes, member_nodes):
-    """Return how many members each zone with members has, the largest number first."""
+    """Return the number of members per zone, in descending order. Zones without members are omitted."""
     return tuple(count for _, count in Counter(nodes.zones[node] for node in member_nodes if node).most_common())
 
 
@@ -108,7 +108,7 @@ def test_spread_over_nodes_alone_crowds_a_zone(deploy, nodes, zones):
 
 
 def test_second_constraint_crowds_nodes_without_zones(deploy):
-    """This is why the program spreads over zones with an anti-affinity."""
+    """This result is why the program spreads over zones with an anti-affinity, and not with a second constraint."""
     [by_node] = member_pod()["spec"]["topologySpreadConstraints"]
     member = changed(member_pod(), affinity=None, topologySpreadConstraints=[by_node, {**by_node, "topologyKey": ZONE}])
 
@@ -121,7 +121,7 @@ def test_second_constraint_crowds_nodes_without_zones(deploy):
         ("zones", "aabbcc", 3, (1, 1, 1)),
         ("zones", "aaaabc", 5, (2, 2, 1)),
         ("zones", "abc", 7, (3, 2, 2)),
-        # In the next three, the missing members are pending.
+        # In the next three cases, the members that don't fit stay pending.
         ("zones", "aabb", 3, (1, 1)),
         ("zones", "aaabbb", 5, (2, 2)),
         ("zones", NO_ZONES, 3, ()),

@@ -1,4 +1,4 @@
-"""The members' StatefulSet between this release and earlier ones, which named no update strategy."""
+"""Upgrades and rollbacks of the etcd StatefulSet between this release and earlier ones that set no update strategy."""
 
 import json
 from contextlib import contextmanager
@@ -53,7 +53,7 @@ def test_strategy_changes_with_upgrade_and_back(old_stack, by_hand):
 
 @pytest.mark.parametrize("operation", ["Apply", "Update"])
 def test_preview_succeeds_and_keeps_the_strategy(old_stack, capsys, operation):
-    """With the Pulumi CLI, a StatefulSet that was never updated belongs to an `Update`, and not to an `Apply`."""
+    """If the Pulumi CLI created a StatefulSet and never updated it, the `managedFields` operation is `Update`."""
     before = strategy(old_stack)
     change = [
         {"op": "test", "path": "/metadata/managedFields/0/operation", "value": "Apply"},

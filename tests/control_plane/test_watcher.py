@@ -1,4 +1,4 @@
-"""What the program does if the cluster does not answer, is empty, or keeps pods waiting. Each test runs the program."""
+"""Tests that run the Pulumi program against a cluster that is unreachable, is empty, or has stuck pods."""
 
 import json
 import re
@@ -98,7 +98,7 @@ def test_warning_names_stuck_pod_while_up_waits(stack, warnings, monkeypatch, ca
     settings, wait = cause(stack), rollout.wait
 
     def wait_without_reasons(kube, item, *arguments):
-        """Give up as the provider does, but only after the warning."""
+        """Time out without giving a reason, as Pulumi's Kubernetes provider does, but only after the warning."""
         if item["metadata"]["name"] != "counter-deployment":
             return wait(kube, item, *arguments)
         wait_for("the warning", lambda: any(reason in each for each in warnings))
@@ -113,7 +113,7 @@ def test_warning_names_stuck_pod_while_up_waits(stack, warnings, monkeypatch, ca
 
 
 def test_up_waits_for_replicas_that_are_stopping(stack, monkeypatch):
-    """The old replicas end only when the program has seen one after the rollout."""
+    """The old replicas keep terminating until the program has seen one of them after the rollout."""
     is_seen, remaining_grace = threading.Event(), watcher._remaining_grace
     stack.kubelets.pre_stop_hook = lambda _: is_seen.wait()
     monkeypatch.setattr(watcher, "_remaining_grace", lambda pod: is_seen.set() or remaining_grace(pod))
@@ -197,6 +197,6 @@ def test_unit_test_with_mocks_needs_no_deployment(new_stack, kubeconfig):
 
 
 def run_unchanged(stack, kubeconfig):
-    """Run the program as `pulumi up` does if its state has all resources: it changes nothing, and reads nothing."""
+    """Run the program like a `pulumi up` whose state is up to date, so the engine neither reads nor changes objects."""
     place = {"context": stack.kube.context.name, "kubeconfig": str(kubeconfig), "namespace": stack.namespace}
     return run_program(dev_config() | place)

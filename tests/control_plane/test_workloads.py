@@ -1,4 +1,4 @@
-"""Tests of the program's workloads in Kubernetes, if people change them while something is down."""
+"""Tests of restarts, drains and updates of the workloads while some pods or nodes are down."""
 
 from datetime import UTC, datetime
 
@@ -9,7 +9,7 @@ from tools.waiting import wait_for
 
 
 def test_four_restarts_without_etcd_end_all_first_replicas(stack):
-    """Only the first replicas remember the count, and Kubernetes can't know that."""
+    """Only the original replicas remember the count, but Kubernetes does not know that, and replaces them anyway."""
     first = uids(stack.pods("counter"))
     stack.kubelets.readiness_probe = lambda pod: pod.workload != "counter"
     available = ("get", "deployment/counter-deployment", "--output=jsonpath={.status.availableReplicas}")
@@ -41,7 +41,8 @@ def test_update_runs_although_lost_node_keeps_old_pod(stack, name):
     workload = f"etcd-{name}"
     [lost] = stack.pods(workload)
     stack.nodes.lose(lost.node)
-    # Kubernetes deletes the pod, too, when the node has been lost for some time. No kubelet is there to end it.
+    # Kubernetes also deletes the pod once its node has been lost for a while. Without a kubelet, the pod stays
+    # terminating.
     stack.kubectl("delete", "pod", lost.name, "--wait=false")
     wait_for("a replacement is ready", lambda: any(pod.is_ready for pod in stack.pods(workload)))
 
@@ -54,9 +55,10 @@ def test_update_runs_although_lost_node_keeps_old_pod(stack, name):
 
 
 def restart_counters(stack):
-    """Restart the counters, and return the replicas once Kubernetes waits for the new one."""
+    """Restart the counter's Deployment. Return its replicas once the rollout is waiting for the new replica."""
     before = stack.pods("counter")
-    # Kubernetes first ends pods of the oldest revision, and knows the age of a revision in whole seconds.
+    # Kubernetes terminates the oldest revision's pods first, and its creation timestamps have a resolution of one
+    # second.
     wait_for("the next second", lambda: newest_revision(stack) < f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}")
     stack.kubectl("rollout", "restart", "deployment/counter-deployment")
 
@@ -69,7 +71,7 @@ def restart_counters(stack):
 
 
 def newest_revision(stack):
-    """Return when the newest revision of the counters was made."""
+    """Return the creation time of the counter's newest ReplicaSet."""
     replica_sets = stack.kube.list("apps/v1", "ReplicaSet", stack.namespace, "app.kubernetes.io/name=counter")
     return max(each["metadata"]["creationTimestamp"] for each in replica_sets)
 

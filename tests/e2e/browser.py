@@ -1,4 +1,4 @@
-"""A real browser without a window: Debian's Chromium."""
+"""A real headless browser: Debian's Chromium."""
 
 import os
 import shutil
@@ -16,10 +16,10 @@ from selenium.webdriver.remote.webelement import WebElement
 
 from local.machine import packages
 
-# The font is for the pictures in the documentation.
+# The font is needed for the screenshots in the documentation.
 _PACKAGES = ["chromium", "chromium-driver", "fonts-inter"]
 
-# No window, and nothing in the background.
+# Run headless, and without background network traffic.
 _FLAGS = ["--headless=new", "--hide-scrollbars", "--no-first-run"]
 _FLAGS += ["--disable-background-networking", "--disable-component-update", "--disable-sync"]
 
@@ -40,7 +40,7 @@ class Page:
     driver: Chrome
 
     def __getitem__(self, name: str) -> str:
-        """Return the text of the element with this ID. It is read in one step, because parts of it come and go."""
+        """Return the text of the element with this ID. One script reads it, because its children may be replaced."""
         return str(self.driver.execute_script("return document.getElementById(arguments[0]).innerText", name))
 
     def count(self) -> int:
@@ -75,14 +75,14 @@ class Page:
         self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", screen)
 
     def violations(self) -> list[dict[str, Any]]:
-        """Return the obstacles for people with disabilities that axe-core finds."""
+        """Return the accessibility violations that axe-core finds."""
         violations: list[dict[str, Any]] = Axe().run(self.driver)["violations"]
         return violations
 
     def errors(self) -> list[str]:
-        """Return the browser's errors: those of the page's script, and violations of its content policy.
+        """Return the browser's errors: script errors, and violations of the page's Content Security Policy.
 
-        Requests without an answer are left out, because a replica may have been deleted.
+        Network errors are left out, because a test may have deleted a replica.
         """
         logged = [entry["message"] for entry in self.driver.get_log("browser")]  # type: ignore[no-untyped-call]
         return [message for message in logged if "net::ERR_" not in message]
@@ -90,7 +90,7 @@ class Page:
 
 @contextmanager
 def opened(address: str, folder: Path) -> Iterator[Page]:
-    """Open an address in a browser that keeps its files in `folder`."""
+    """Open a URL in a browser that keeps its profile in `folder`."""
     options = ChromeOptions()
     for flag in [*_FLAGS, f"--user-data-dir={folder}", *(["--no-sandbox"] if os.geteuid() == 0 else [])]:
         options.add_argument(flag)

@@ -1,4 +1,4 @@
-"""Commands, typed in a checkout as users type them, and helpers for pods and answers."""
+"""Helpers that run commands in a checkout as users do, and that check pods and client answers."""
 
 import json
 import os
@@ -26,7 +26,7 @@ def make(target: str, cluster: str, checkout: Path = CHECKOUT, **variables: str)
 
 
 def run(command: list[str], folder: Path = CHECKOUT, **environment: str) -> str:
-    """Return what a command printed that gets no input. If it fails, the test fails with the whole output."""
+    """Run a command without stdin, and return its output. If it fails, the test fails with the whole output."""
     completed = subprocess.run(
         command,
         cwd=folder,
@@ -43,18 +43,18 @@ def run(command: list[str], folder: Path = CHECKOUT, **environment: str) -> str:
 
 
 def listed_total(system) -> int:
-    """Return the total of the counter without a name, as `ha-counter counters` lists it."""
+    """Return the unnamed counter's total, as `ha-counter counters` lists it."""
     command = [sys.executable, "-m", "cli", "counters", "--output=json", f"--namespace={system.namespace}"]
     counters = json.loads(run(command, KUBECONFIG=str(system.layout.kubeconfig)))["counters"]
     return next(each["value"] for each in counters if each["name"] == "")
 
 
 def run_and_kill(command, condition, folder=CHECKOUT, **environment):
-    """Run a command, and kill it with all programs that it has started as soon as `condition` is true."""
+    """Run a command, and kill it and all its child processes as soon as `condition` is true."""
     with subprocess.Popen(command, cwd=folder, env={**os.environ, **environment}, start_new_session=True) as process:
         try:
             wait_for("the moment to kill it", lambda: condition() or process.poll() is not None)
-        finally:  # found by session, because the Pulumi CLI gives each of its plugins a process group of its own
+        finally:  # kill the whole session, because the Pulumi CLI puts each plugin into its own process group
             for pid in [int(folder.name) for folder in Path("/proc").glob("[0-9]*")]:
                 with suppress(ProcessLookupError):
                     if os.getsid(pid) == process.pid:
@@ -78,7 +78,7 @@ def checkout_of(commit: str, folder: Path) -> Path:
 
 
 def change_the_app(checkout: Path) -> None:
-    """Change the app as no run before did, because Docker may still have images of earlier changes."""
+    """Make a unique change to the app, because Docker may still have cached images of earlier changes."""
     with (checkout / "app/counter/__init__.py").open("a") as file:
         file.write(f"\n# changed: {uuid.uuid4()}\n")
 
@@ -87,22 +87,23 @@ def uids(pods: list[dict[str, Any]]) -> set[str]:
     return {pod["metadata"]["uid"] for pod in pods}
 
 
-# Seconds after which clients give up a request, on a slow machine, and after which replicas give up waiting for etcd.
+# The clients' request timeout, which is long enough for a slow machine, and the replicas' timeout for etcd. Both are in
+# seconds.
 REQUEST_TIMEOUT = 15.0
 MAX_WAIT_FOR_ETCD = CLIENT_TIMEOUT
 
 
 def failed_without_waiting(answers: list[Answer]) -> list[Answer]:
-    """Return the answers without a value from replicas that did not wait for etcd.
+    """Return the failed requests, except those that took long enough for the replica's etcd timeout to expire.
 
-    `make chaos` measures how long clients wait.
+    Such timeouts are tolerated here, because `make chaos` is what measures how long clients wait.
     """
     return [answer for answer in answers if not answer.value and answer.ended_at - answer.sent_at < MAX_WAIT_FOR_ETCD]
 
 
 @contextmanager
 def counting(system, title, *, may_fail=False):
-    """Have clients count while the block runs. Their wait is printed, but not checked: this machine may be slow."""
+    """Have clients count while the block runs. The longest gap is only printed, because this machine may be slow."""
     before = system.fetch_total()
     with incrementing(system, clients=4, keyed=2, timeout=REQUEST_TIMEOUT) as answers:
         wait_for("increments", lambda: len(answered(answers)) > 100)
@@ -110,7 +111,7 @@ def counting(system, title, *, may_fail=False):
     failed = len(answers) - len(answered(answers))
     print(f"{title}: {failed} of {len(answers)} requests failed, longest gap {longest_gap(answers):.2f} s")
     failures, problems = failed_without_waiting(answers), examine(answers, before, system.fetch_total()).problems
-    # With messages, because pytest shows the values of a failed assertion only in files of tests.
+    # These assertions need messages, because pytest shows the values of a failed assertion only in test modules.
     assert not problems, problems
     assert may_fail or not failures, failures
 

@@ -1,4 +1,4 @@
-"""One deployment for all tests, on a local cluster of their own. It is created and destroyed as users do it."""
+"""Fixtures for one shared deployment on a dedicated local cluster, which is created and destroyed with `make`."""
 
 import fcntl
 import os
@@ -20,7 +20,8 @@ from tools.waiting import wait_for
 
 CLUSTER = "ha-counter-test"
 
-# The order of the files, and of one single test. The first ones always run. After MINUTES, no other test begins.
+# The order in which the test files, and one individual test, run. Those in ALWAYS run regardless of the time limit. All
+# others are skipped once MINUTES have passed.
 ALWAYS = (
     *("test_walk_through", "test_losses", "test_command", "test_cluster_loss", "test_upgrades"),
     "test_tokens_lock_out_strangers_and_removed_clients",
@@ -29,7 +30,7 @@ AS_TIME_ALLOWS = (
     *("test_production", "test_up_again", "test_recovery", "test_placement", "test_access", "test_neighbors"),
     *("test_company_cluster", "test_clients", "test_page", "test_manifests"),
 )
-# After it, the deployment has another authority than this checkout's config names.
+# This file runs last, because it leaves the deployment with a CA that differs from the one in this checkout's config.
 LAST = "test_rotation"
 
 HERE = Path(__file__).parent
@@ -61,7 +62,8 @@ def pytest_runtest_setup(item):
 def host_before():
     """Return the state of this machine before `make up`.
 
-    It already has the packages and programs that stay for the next cluster.
+    The packages and binaries that `make destroy` keeps for the next cluster are installed first, so that they don't
+    count as leftovers.
     """
     if sys.platform != "linux" or os.geteuid() != 0:
         pytest.skip("a local cluster needs Linux and root")
@@ -70,7 +72,7 @@ def host_before():
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             pytest.exit("another run of these tests is under way on this machine; wait for its end", 1)
-        make("destroy", CLUSTER, YES="1")  # what an aborted run left behind
+        make("destroy", CLUSTER, YES="1")  # clean up after an aborted run
         run([str(CHECKOUT / ".venv/bin/python"), "-m", "local", "build"])
         browser.install()
         yield host_state(CLUSTER)
@@ -95,7 +97,7 @@ def system(up_output):
 
 @pytest.fixture
 def stranger(system):
-    """Return a pod in the namespace `default`, with a server."""
+    """Return an unrelated pod in the namespace `default`, which runs an HTTP server."""
     default_namespace = system.in_namespace("default")
     image = system.pods("counter")[0]["spec"]["containers"][0]["image"]
     labels = "--labels=app.kubernetes.io/name=stranger"

@@ -9,10 +9,10 @@ from pathlib import Path
 from local.layout import RUN_ROOT, STATE_ROOT
 from local.machine import cgroups
 
-# The folders in which a cluster's programs create files by default.
+# The folders in which a cluster's components create files by default.
 _FOLDERS = ("/", "/etc", "/etc/docker", "/opt", "/run", "/run/netns", "/usr/libexec", "/var/lib")
 
-# Kernel settings that are counters, random, or those of a network link that comes and goes.
+# Kernel settings that change on their own: counters, random values, and the settings of temporary veth links.
 _UNSTABLE_SETTINGS = re.compile(
     r"fs\..*-(nr|state) |fs\.quota|kernel\.(ns_last_pid|pty\.nr|random|hung_task)|.*_count |.*\.veth"
 )
@@ -43,21 +43,22 @@ def host_state(cluster: str) -> Host:
 def differences(before: Host, after: Host) -> dict[str, set[str]]:
     """Return everything that appeared or disappeared, by kind. Unchanged kinds are left out.
 
-    If other clusters run, return nothing: they may change meanwhile, and share things with this one.
+    If other local clusters are running, return no differences, because those clusters may change the host too, and
+    share resources with this one.
     """
     if before["other clusters"] or after["other clusters"]:
         return {}
     changes = {kind: things ^ after[kind] for kind, things in before.items()}
-    # A kernel module stays loaded, and adds settings.
+    # Ignore new settings, because they come from kernel modules that stay loaded.
     known_settings = {line.partition(" = ")[0] for line in before["settings"]}
     changes["settings"] = {line for line in changes["settings"] if line.partition(" = ")[0] in known_settings}
     return {kind: things for kind, things in changes.items() if things}
 
 
 def _rules(command: str) -> Iterator[str]:
-    """Return the firewall's rules, and its chains except those that accept everything.
+    """Return the firewall rules and chains, except the chains whose policy is ACCEPT.
 
-    An empty chain has no effect.
+    Such a chain has no effect unless it has rules, and its rules are listed separately.
     """
     return (line.partition(" [")[0] for line in _lines(command) if line[0] in ":-" and " ACCEPT [" not in line)
 

@@ -1,4 +1,4 @@
-"""The walk-through's page: its commands, and the output that it shows."""
+"""A parser for docs/walk-through.md, which extracts the commands and their expected output."""
 
 import re
 from collections import Counter
@@ -33,7 +33,8 @@ class Command:
     def missing_in(self, output: str) -> list[str]:
         """Return the page's lines that the output lacks.
 
-        The output must have at least as many lines of each kind, and these may be longer.
+        Lines are compared after their variable parts are normalized. An output line matches if it starts with the
+        page's line, and each line must match at least as often as the page shows it.
         """
         actual = Counter(map(_normalized, output.splitlines()))
         missing = []
@@ -44,7 +45,7 @@ class Command:
 
 
 def sections(page: str) -> dict[str, list[Command]]:
-    """Return the commands under each title, without the comments behind them."""
+    """Return the commands under each title, without their trailing comments."""
     commands: dict[str, list[Command]] = {}
     for part in re.split(r"(?m)^(?=\*\*)", page)[1:]:
         title = part.removeprefix("**").partition(".**")[0]

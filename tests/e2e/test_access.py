@@ -34,9 +34,9 @@ def test_each_port_admits_only_its_clients(system, stranger):
     targets = {address(servers, name): name for name in REACHED_BY}
 
     def reached():
-        """Return from where each port is reached.
+        """Return the clients that can reach each port.
 
-        Kubelets reach all ports of their own pods, so the connection is made from another node.
+        A node can always reach all ports of its own pods, so the node connection is made from a different node.
         """
         reached_by = {name: set() for name in REACHED_BY}
         for client, pod in clients.items():
@@ -53,7 +53,7 @@ def test_each_port_admits_only_its_clients(system, stranger):
         return reached_by
 
     expected = {name: clients | {name.split()[0]} - {"nfs"} for name, clients in REACHED_BY.items()}
-    # Firewalls learn of a new pod only a moment after it has started.
+    # Network policies take effect for a new pod only a moment after the pod has started.
     wait_for("each port reached by those who may", lambda: reached() == expected, timeout=60)
 
 

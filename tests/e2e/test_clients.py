@@ -1,4 +1,4 @@
-"""A live deployment gets `clients` and other types of Service, while clients count."""
+"""Changes to `clients` and to the Service type of a live deployment, while clients count."""
 
 import json
 import subprocess
@@ -23,7 +23,7 @@ from tests.e2e.commands import (
 from tests.e2e.conftest import CLUSTER
 from tools.waiting import wait_for
 
-# Prints the status of a GET for each URL, or 0 if there is no answer.
+# A script that prints the HTTP status of a GET for each URL, or 0 if there is no response.
 GET = """
 import sys, urllib.request
 for url in sys.argv[1:]:
@@ -33,7 +33,8 @@ for url in sys.argv[1:]:
         print(getattr(error, "code", 0))
 """
 
-# Counts with a new connection each time until the file /tmp/stop exists, and prints the values. An error ends it.
+# A script that increments on a new connection each time, and prints the values. It exits when the file /tmp/stop
+# exists, or on the first error.
 COUNT = """
 import json, os, sys, time, urllib.request
 while not os.path.exists("/tmp/stop"):
@@ -46,13 +47,13 @@ URL = "http://svc-counter.ha-counter.svc:8080"
 
 @pytest.fixture
 def checkout(tmp_path):
-    """Return a checkout whose config a test may change. Afterwards, the deployment gets its own config again."""
+    """Return a checkout whose config a test may change. Afterwards, the original config is deployed again."""
     yield copy_of_checkout(tmp_path)
     make("up", CLUSTER)
 
 
 def up(checkout, **settings):
-    """Deploy the dev stack with these further settings, and return what `make up` printed."""
+    """Deploy the dev stack with these additional settings, and return what `make up` printed."""
     content = yaml.safe_load((CHECKOUT / "Pulumi.dev.yaml").read_text())
     content["config"] |= {f"ha-counter:{key}": value for key, value in settings.items()}
     (checkout / "Pulumi.dev.yaml").write_text(yaml.safe_dump(content))

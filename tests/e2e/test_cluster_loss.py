@@ -1,4 +1,4 @@
-"""The count outlives its deployment, in a bucket. The short form of the last faults of `make chaos`."""
+"""The count survives the loss of its deployment in a bucket. These tests run the last faults of `make chaos`."""
 
 import pytest
 

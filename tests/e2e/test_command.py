@@ -1,4 +1,4 @@
-"""The command `ha-counter`, for somebody who has only the wheel and a kubeconfig, in an empty folder."""
+"""The `ha-counter` command, run in an empty folder by a user who has only the wheel and a kubeconfig."""
 
 import json
 import re
@@ -16,7 +16,7 @@ from tests.installation import install_lowest
 
 @pytest.fixture(scope="module")
 def installation(tmp_path_factory):
-    """Return a folder with the wheel, and a virtual environment that has it."""
+    """Return a folder with the wheel, and with a virtual environment in which the wheel is installed."""
     folder = tmp_path_factory.mktemp("installation")
     install_lowest(folder)
     return folder
@@ -24,7 +24,7 @@ def installation(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def kubeconfig(installation, system):
-    """Return the kubeconfig of a user who has only the documented rights, and may find the deployment."""
+    """Return the kubeconfig of a user who has only the documented permissions, and can list StatefulSets."""
     [role] = blocks(CHECKOUT / "docs/command.md", "Rights")
     (installation / "role.yaml").write_text(role)
     system.kubectl("apply", f"--filename={installation / 'role.yaml'}")
@@ -103,7 +103,7 @@ def test_deleted_counter_is_restored_from_an_export(ha_counter, system):
 
 
 def test_impersonated_reader_cannot_delete(installation, system, tmp_path):
-    """The same as `kubectl exec` would do: it is refused, although the kubeconfig's own user may do everything."""
+    """Like `kubectl exec`, the command is refused when it impersonates a reader, although the real user is an admin."""
     urllib.request.urlopen(f"{system.address}/increment/guarded", b"").close()
     config = yaml.safe_load(system.kubectl("config", "view", "--minify", "--flatten"))
     config["users"][0]["user"]["as"] = "reader"

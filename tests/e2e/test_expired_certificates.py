@@ -11,10 +11,10 @@ from tools.waiting import wait_for
 
 pytestmark = pytest.mark.long
 
-# Seconds that the certificates last. The `make up` that issues them must end sooner.
+# Certificate lifetime, in seconds. The `make up` that issues the certificates must finish within this time.
 LIFE = 180
 
-# A release whose controller knows nothing of expired certificates.
+# A release whose controller does not detect expired certificates.
 EARLIER_RELEASE = "21cffe34"
 
 
@@ -29,7 +29,7 @@ def shorten_certificates(checkout):
 
 
 def has_expired(system):
-    """Return whether a member refuses the new connection of etcdctl."""
+    """Return whether a new etcdctl connection to a member fails because of an expired certificate."""
     try:
         system.etcdctl("endpoint", "status", "--command-timeout=2s")
     except CommandError as error:

@@ -1,4 +1,4 @@
-"""Any command may be killed at any point. The same command then continues."""
+"""A command can be killed at any point, and running it again completes its work."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""After a loss, the count comes back. Only a restore takes it back to an older value."""
+"""The count is recovered after a loss. Only a restore rolls it back to an older value."""
 
 import pytest
 
@@ -10,7 +10,7 @@ from tests.e2e.conftest import CLUSTER
 
 @pytest.mark.parametrize("name", ["leader-volume-lost", "replica-killed", "all-volumes-lost"])
 def test_fault_loses_no_increment(system, name):
-    """The short form of `make chaos`. The wait of clients is printed, but not checked: this machine may be slow."""
+    """A short version of `make chaos`. Timings are printed but not checked, because this machine may be slow."""
     [fault] = [fault for fault in FAULTS if fault.name == name]
     episode = run_episode(system, fault)
     print(fault.title, *map(str, episode.measurements))

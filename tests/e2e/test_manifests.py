@@ -52,13 +52,13 @@ def test_kubernetes_accepts_rendered_manifests(system, tmp_path):
             capture_output=True,
             text=True,
         )
-        # warnings, as of unknown fields, would be in stderr
+        # Warnings, for example about unknown fields, would appear on stderr.
         assert (completed.returncode, completed.stderr) == (0, "")
         assert len(completed.stdout.splitlines()) == len(re.findall("^kind: ", text, re.MULTILINE))
 
 
 def certificate(system):
-    """Return any certificate with its key. Kubernetes would warn of an invalid one."""
+    """Return any of the deployment's certificates with its key, because Kubernetes warns about invalid ones."""
     secrets = system.kubectl("get", "secrets", "--field-selector=type=kubernetes.io/tls", "-o", "json")
     return json.loads(secrets)["items"][0]["data"]
 

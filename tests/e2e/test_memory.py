@@ -1,4 +1,4 @@
-"""A replica's memory does not grow with the number of requests and connections. `make soak` makes more of them."""
+"""A replica's memory does not grow with the number of requests and connections. `make soak` runs a longer version."""
 
 import http.client
 import os
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.long
 CONNECTIONS = int(os.environ.get("CONNECTIONS") or 1000)
 CLIENTS = 8
 
-# Bytes that a replica may use, and by how much they may grow after the warm-up.
+# Limits for a replica's memory use, and for its growth after the warm-up, in bytes.
 MAX_MEMORY = 100 * 1024 * 1024
 MAX_GROWTH = 4 * 1024 * 1024
 
@@ -26,7 +26,7 @@ MAX_GROWTH = 4 * 1024 * 1024
 SAMPLES = 20
 WARM_UP = 5
 
-# Sent on each connection, with the status of the answer.
+# The requests that are sent on each connection, each with its expected HTTP status.
 REQUESTS = [
     *[(b"GET /static HTTP/1.1\r\nHost: test\r\n\r\n", 200)] * 4,
     *[(b"GET /increment HTTP/1.1\r\nHost: test\r\n\r\n", 200)] * 4,
@@ -66,31 +66,31 @@ def test_memory_does_not_grow(system):
 
 
 def memory(process):
-    """Return how many bytes of memory a process has."""
+    """Return a process's resident memory, in bytes."""
     lines = Path(f"/proc/{process}/smaps_rollup").read_text().splitlines()
     return next(int(line.split()[1]) * 1024 for line in lines if line.startswith("Rss:"))
 
 
 def use(address, number):
-    """Make a connection, send all kinds of requests, and close it in one of three ways."""
+    """Open a connection, send all kinds of requests, and close it in one of three ways."""
     with closing(socket.create_connection((address, 8080), timeout=10)) as connection:
         received = statuses(connection)
         for request, status in REQUESTS:
             connection.sendall(request.replace(b"%(new)s", uuid.uuid4().hex.encode()))
-            assert next(received) in (status, 503)  # among so many requests, etcd may be late for one
+            assert next(received) in (status, 503)  # with this many requests, etcd may time out occasionally
         if number % 3 == 0:
             connection.shutdown(socket.SHUT_WR)
             assert list(received) == []
         elif number % 3 == 1:
             connection.sendall(b"no request\r\n\r\n")
             assert list(received) == [400]
-        else:  # reset the connection in the middle of an answer and of a request
+        else:  # reset the connection while a response and a request are both in progress
             connection.sendall(b"GET /increment HTTP/1.1\r\nHost: test\r\n\r\n" * 2 + b"POST /increment")
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
 
 
 def statuses(connection):
-    """Yield the status of each answer until the connection is closed."""
+    """Yield the status of each response until the connection is closed."""
     with connection.makefile("rb") as received:
         while line := received.readline():
             headers = http.client.parse_headers(received)

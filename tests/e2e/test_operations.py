@@ -1,4 +1,4 @@
-"""Operations that are needed now and then, and `make tour`."""
+"""Occasional maintenance operations, and `make tour`."""
 
 import re
 from xml.etree import ElementTree
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.long
 
 
 def drain_a_node(system):
-    """Drain a node with a replica, a member of etcd, and maybe the cluster's DNS."""
+    """Drain a node that runs a replica, an etcd member, and possibly the cluster's DNS server."""
     node = system.ready_pods("counter")[0]["spec"]["nodeName"]
     try:
         system.kubectl("drain", node, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=600s")
@@ -43,7 +43,7 @@ def test_operation_fails_no_request(system, operation):
 
 
 def test_count_survives_loss_of_backup_and_volumes(system):
-    """Only a person can know that backup and its volume are permanently lost. The replicas still know the count."""
+    """Only an operator can know that the backup service and its volume are lost. The replicas still have the count."""
     before = system.fetch_total()
 
     def scale(replicas):
@@ -66,7 +66,7 @@ def test_count_survives_loss_of_backup_and_volumes(system):
 
 
 def test_killed_nfs_server_keeps_snapshots(system):
-    """Snapshots are taken and listed inside backup's pod, as people do who have only kubectl."""
+    """The test takes and lists snapshots inside the backup pod, like a user who has only kubectl."""
     backup = ("exec", "deployment/etcd-backup", "--", "python", "-m", "backup")
     [snapshot] = set(re.findall(r"snapshot-E\S+", system.kubectl(*backup, "snapshot")))
     previous_pods = uids(system.nfs.pods("nfs"))

@@ -1,4 +1,4 @@
-"""The page in a real browser. `make pictures` uses this file to take the pictures for the documentation."""
+"""The status page in a real browser. `make pictures` uses this file to take the screenshots for the documentation."""
 
 import json
 import math
@@ -21,10 +21,10 @@ from tests.ports import unused_port
 from tools import etcd_programs
 from tools.waiting import wait_for
 
-# The folder for the pictures.
+# The folder for the screenshots.
 PICTURES = os.environ.get("PICTURES")
 
-# Until `looked` is set, the page loses all answers to its increments, although they were counted.
+# A script that drops the responses to the page's increments after they were counted, until `window.looked` is set.
 LOSE_AN_ANSWER = """
 const send = window.fetch;
 window.fetch = async (address, options) => {
@@ -39,7 +39,7 @@ const send = window.fetch;
 window.fetch = (address, options) => send(options.method === "POST" ? `${address}?by=0` : address, options);
 """
 
-# From now on, the replicas get a token that no client has, as if the page's token had been removed.
+# A script that makes the page send an unknown token, as if its token had been removed from the config.
 REMOVE_THE_TOKEN = """
 const send = window.fetch;
 window.fetch = (address, options) =>
@@ -55,7 +55,7 @@ CLIENTS = {
 
 @pytest.fixture(scope="module")
 def address_with_clients(tmp_path_factory):
-    """Return the address of a counter that requires tokens. It runs as with `make run`, beside the deployment."""
+    """Return the URL of a counter that requires tokens. It runs as with `make run`, separately from the deployment."""
     folder, programs = tmp_path_factory.mktemp("run"), etcd_programs.build()
     with running(folder, programs, unused_port(), COUNTER_CLIENTS=json.dumps(CLIENTS)) as run:
         yield f"http://127.0.0.1:{run.port}"
@@ -146,7 +146,8 @@ def test_page_shows_what_the_token_allows(address_with_clients, tmp_path):
         assert not page.is_shown("login")
         assert_accessible(page)
 
-        # The browser logs each refusal. Although the page went on refreshing, no read was refused twice for one token.
+        # The browser logs each rejected request. The page kept refreshing, but never retried a rejected read with the
+        # same token.
         assert [error.split()[0].removeprefix(address_with_clients) for error in page.errors()] == [
             *("/status", "/increment/orders"),  # no token
             "/status",  # the wrong token
@@ -181,7 +182,7 @@ def test_page_shows_lost_leader(system, tmp_path):
         page.driver.save_screenshot(str(pictures / "page.png"))
         page.emulate_screen(dark=True)
         page.driver.save_screenshot(str(pictures / "page-dark.png"))
-        # ends below the members, because the controller's message would be cut off
+        # End the screenshot below the members, because the controller's message would be cut off.
         page.emulate_screen(size=(DESKTOP[0], 830))
         lost = leader(system)["metadata"]["name"]
         system.kubectl("delete", "pod", lost, "--wait=false")
@@ -192,7 +193,7 @@ def test_page_shows_lost_leader(system, tmp_path):
 
 
 def assert_accessible(page):
-    """Check that the page has no obstacles and fits the screen, in each size and color scheme."""
+    """Check that the page has no accessibility violations and fits the screen, in each size and color scheme."""
     for size in (DESKTOP, PHONE):
         for dark in (False, True):
             page.emulate_screen(dark=dark, size=size)
@@ -202,7 +203,7 @@ def assert_accessible(page):
 
 @contextmanager
 def counting(system, seconds):
-    """Have clients increment at a changing rate, from `seconds` before the block until its end."""
+    """Have clients increment at a varying rate. They start `seconds` before the block, and stop when it ends."""
     finished = threading.Event()
 
     def count():

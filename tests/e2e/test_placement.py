@@ -1,4 +1,4 @@
-"""`make move-member` on the local cluster, each of whose three nodes is a zone."""
+"""`make move-member` on the local cluster, where each of the three nodes is in its own zone."""
 
 import re
 import subprocess

@@ -1,4 +1,4 @@
-"""The stack of docs/production.md, beside the first one, and with this machine's registry and bucket."""
+"""The stack from docs/production.md, deployed next to the shared test stack, with a local registry and bucket."""
 
 import json
 import secrets

@@ -1,4 +1,4 @@
-"""The real Pulumi CLI, called by a program and by `make`. Its stacks run beside the one that all tests share."""
+"""The real Pulumi CLI, called through the Automation API and by `make`. Its stacks run next to the shared one."""
 
 import shutil
 from pathlib import Path
@@ -41,7 +41,7 @@ def checkout(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def deployed(system, checkout):
-    """Deploy a stack. Yields it with its counter."""
+    """Deploy a stack, and yield the stack and its counter."""
     counter = write_small_stack(checkout, system, "cli", 30281)
     (checkout / "backend").mkdir()
     backend = {"PULUMI_BACKEND_URL": f"file://{checkout}/backend", "PULUMI_CONFIG_PASSPHRASE": "of the user"}
@@ -82,7 +82,7 @@ def test_setting_changes_only_its_own_resource(deployed):
 
 
 def test_up_after_destroy_continues_count(deployed):
-    """The controller's record is kept, too."""
+    """The controller's record also survives `destroy`."""
     stack, counter = deployed
     record = ("get", "configmap", "etcd-cluster", "-o", "jsonpath={.data.epoch}")
     count, epoch = counter.get_json("/increment")["value"], counter.kubectl(*record)

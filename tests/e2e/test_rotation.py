@@ -7,7 +7,7 @@ from tests.e2e.conftest import CLUSTER
 
 
 def secret_files(system):
-    """Return the keys, certificates and authorities of all pods."""
+    """Return the private keys, certificates and CA certificates of all pods."""
     secrets = json.loads(system.kubectl("get", "secrets", "--field-selector=type=kubernetes.io/tls", "--output=json"))
     return {content for secret in secrets["items"] for content in secret["data"].values()}
 

@@ -1,4 +1,4 @@
-"""A second stack beside the first, as on a user's own cluster: with CONTEXT, and a registry that requires a login."""
+"""A second stack, deployed as on a user's own cluster: with CONTEXT, and with a registry that requires credentials."""
 
 import json
 import shutil
@@ -24,8 +24,8 @@ ACCOUNTS = "somebody:$2y$05$abcdefghijklmnopqrstuuMYZ0TM20.9jUadlvr8Mc.5em5oRSzf
 def registry(system, tmp_path):
     """Run a registry beside the cluster. Yields its host and port.
 
-    This machine uses localhost, which needs no TLS, and the nodes use this machine's address. So there are two servers
-    with one folder.
+    This machine pushes to localhost, which needs no TLS, while the nodes pull from this machine's gateway address. So
+    two registry servers share one storage folder.
     """
     (tmp_path / "accounts").write_text(ACCOUNTS)
     port = unused_port()

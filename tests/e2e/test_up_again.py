@@ -10,7 +10,7 @@ from tests.e2e.host import differences, host_state
 def test_up_without_changes_changes_nothing(system):
     pods = uids([*system.pods("counter"), *system.pods("etcd")])
     printed = make("up", CLUSTER)
-    # The first is printed by our own engine, the second by the Pulumi CLI.
+    # The built-in engine prints the first pattern, and the Pulumi CLI prints the second.
     assert re.search(r"\b0 changed,|^Resources:\n +\d+ unchanged$", printed, re.MULTILINE), printed
     assert uids([*system.pods("counter"), *system.pods("etcd")]) == pods
 

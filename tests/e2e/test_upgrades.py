@@ -1,4 +1,4 @@
-"""Upgrades from earlier releases and back, and to a release that does not work, while clients count."""
+"""Upgrades from earlier releases, rollbacks to them, and an upgrade to a broken release, all while clients count."""
 
 import subprocess
 
@@ -48,7 +48,7 @@ def test_earlier_release_is_restored_and_upgraded(system, tmp_path, commit, its_
 
 @pytest.mark.long
 def test_kubectl_undoes_members_before_the_controller(system, tmp_path):
-    """This needs an upgrade that keeps the certificates. Otherwise `up` deletes the Secrets of the previous pods."""
+    """This test needs an upgrade that keeps the certificates, or else `up` deletes the previous pods' Secrets."""
     make("up", CLUSTER, checkout_of(PREVIOUS_RELEASE, tmp_path))
     earlier_images = images(system)
     make("up", CLUSTER)

@@ -1,4 +1,4 @@
-"""The first steps and the walk-through: the commands of the pages are typed, and must print what the pages show."""
+"""The first steps and the walk-through. The tests run the documented commands, and expect the documented output."""
 
 import re
 import shlex
@@ -16,7 +16,7 @@ from tools.waiting import wait_for
 
 SECTIONS = sections((CHECKOUT / "docs" / "walk-through.md").read_text())
 
-# These sections have tests of their own. The commands of all others are typed unchanged.
+# These sections have their own tests. The commands in all other sections are run unchanged.
 REPEAT = "Repeat an increment safely"
 INSIDE = "Inside a member"
 WITHOUT_ETCD = "Replicas are not ready without etcd"
@@ -55,7 +55,7 @@ def test_terminal_works_inside_member(system):
     shell, *inside = SECTIONS[INSIDE]
     lines = [command.typed for command in inside]
     assert lines == ["etcdctl put foo bar", "etcdctl get foo", "nslookup etcd1"]
-    # script(1) gives the shell a terminal, as a user has. etcd must be process 1, to receive SIGTERM itself.
+    # script(1) gives the shell a terminal, like a user's. etcd must be PID 1, so that it receives SIGTERM directly.
     keys = shlex.join(["printf", r"%s\n", *lines, "cat /proc/1/comm", "exit"])
     output = type_command(
         system, Command(f"{keys} | script --quiet --command {shlex.quote(shell.typed)} /dev/null", [])
@@ -67,7 +67,7 @@ def test_terminal_works_inside_member(system):
 def test_replicas_are_not_ready_without_etcd(system):
     """Replicas wait for etcd, and then continue with the same count.
 
-    The page scales etcd by hand, so no member loses its volume.
+    The walk-through scales etcd with kubectl, so no member loses its volume.
     """
     count, replicas, volumes = system.fetch_total(), uids(system.pods("counter")), claims(system)
     scale_down, list_pods, scale_up = SECTIONS[WITHOUT_ETCD]
@@ -119,7 +119,7 @@ def test_image_update_and_undo_fail_no_request(system):
 
 
 def type_command(system, command):
-    """Type a command in the checkout, with the environment that the page sets first.
+    """Run a command in the checkout, with the environment that the walk-through sets up first.
 
     Returns its output, which must have the lines that the page shows.
     """

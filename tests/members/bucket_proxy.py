@@ -1,4 +1,4 @@
-"""A proxy in front of a real S3 server. It refuses requests as other servers and proxies do, or adds TLS."""
+"""A proxy in front of a real S3 server. It can reject requests as other servers and proxies do, and can add TLS."""
 
 import ssl
 import threading
@@ -10,7 +10,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from service.tls import Identity
 
-# Gets a request's method, headers and body. Returns the status and the body of a refusal, or None to forward it.
+# A function that takes a request's method, headers and body. It returns the status and body of an error response, or
+# None to forward the request.
 Refusal = Callable[[str, Message, bytes], tuple[int, bytes] | None]
 
 

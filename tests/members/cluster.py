@@ -22,13 +22,14 @@ from service.epochs import REVISION_BUMP
 from tests import waiting
 from tests.ports import unused_ports
 
-# Seconds after which a test fails if something has not happened: far more than anything takes.
+# Timeout for everything that a test waits for, in seconds. It is far longer than any step normally takes.
 TIMEOUT = 180.0
 wait_until = partial(waiting.wait_until, timeout=TIMEOUT)
 
 
-# The flags of deployed members (app/member/command.py). But data are not synced to the disk, because these tests kill
-# only processes, not machines. Heartbeats and elections have etcd's defaults: 0.1 s and 1 s.
+# Flags that deployed members use too (app/member/command.py), plus one that disables fsync. That is safe because these
+# tests kill only processes, not machines. The heartbeat interval and election timeout are etcd's defaults: 0.1 s and 1
+# s.
 _FLAGS = (
     "--feature-gates=CompactHashCheck=true",
     "--auto-compaction-mode=periodic",
@@ -109,7 +110,7 @@ class Cluster:
         return [member.endpoint for member in self.members]
 
     def start(self) -> None:
-        """Start all members that don't run, and wait until there is a leader. A new cluster gets its first epoch."""
+        """Start all stopped members, and wait for a leader. In a new cluster, also write the first epoch."""
         for member in self.members:
             if member.process is None:
                 member.start()
@@ -185,7 +186,7 @@ class Cluster:
 
     def _command(self, member: MemberProcess) -> list[str]:
         return [
-            # The member ends with the tests, however they end.
+            # The kernel kills the member when the test process exits, for whatever reason.
             "setpriv",
             "--pdeathsig=KILL",
             str(self._binaries / "etcd"),
@@ -204,8 +205,8 @@ class Cluster:
 def write_first_epoch(endpoint: Endpoint) -> None:
     """Write the first epoch, unless there is one already.
 
-    In a deployment, the first member writes an epoch whose count is yet to be recovered. This takes the replicas some
-    seconds, even if there is nothing to recover.
+    In a deployment, the first member writes an epoch that is marked as being recovered. The tests skip that recovery,
+    because it takes the replicas several seconds even if there is nothing to recover.
     """
     with MemberClient(endpoint, timeout=TIMEOUT) as member:
         member.begin_first_epoch()

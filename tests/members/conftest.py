@@ -1,4 +1,4 @@
-"""Real etcd members and backup, for tests without Kubernetes."""
+"""Fixtures with real etcd members and a real backup service, for tests without Kubernetes."""
 
 import os
 import sys
@@ -19,7 +19,7 @@ from tools import etcd_programs
 
 @pytest.fixture(scope="session")
 def programs():
-    """Return the folder with etcd's programs."""
+    """Return the folder with the etcd binaries."""
     if sys.platform != "linux":
         pytest.skip("run the tests of real members on Linux")
     return etcd_programs.build()
@@ -44,7 +44,7 @@ def cluster(shared_cluster):
 
 @pytest.fixture
 def start_cluster(programs, tmp_path):
-    """Start a cluster for a single test, with additional flags."""
+    """Yield a function that starts a cluster for a single test, with additional etcd flags."""
     with ExitStack() as stack:
 
         def start(*options):
@@ -62,10 +62,10 @@ def programs_on_path(programs, monkeypatch):
 
 @pytest.fixture
 def start_backup(programs, tmp_path, monkeypatch):
-    """Start backup in this process, for a single test. By default, all its starts use the same volume."""
+    """Yield a function that starts a backup service in this process. By default, all calls use the same volume."""
     _put_on_path(programs, monkeypatch)
     monkeypatch.setattr("backup.service.CLEANUP_INTERVAL", 0.5)
-    monkeypatch.setattr("backup.snapshots.MIN_FREE_SHARE", 0)  # however full this machine is
+    monkeypatch.setattr("backup.snapshots.MIN_FREE_SHARE", 0)  # ignore how full this machine's disk is
     with ExitStack() as stack:
 
         def start(endpoints, volume="volume", **offsite_settings):
@@ -93,13 +93,13 @@ def fixed_member_order(monkeypatch):
 
 @pytest.fixture
 def long_call_timeout(monkeypatch):
-    """Give calls the time that a slow disk takes. Tests whose members hang can't use this."""
+    """Make etcd calls wait long enough for a slow disk. Tests with hanging members can't use this fixture."""
     monkeypatch.setattr("etcd.client.CALL_TIMEOUT", 30.0)
 
 
 @pytest.fixture
 def short_timeouts(monkeypatch):
-    """Have the other replicas notice within seconds that one is gone."""
+    """Shorten the timeouts, so that replicas notice within seconds that another replica is gone."""
     for name, seconds in SHORT_TIMEOUTS.items():
         monkeypatch.setattr(name, seconds)
 

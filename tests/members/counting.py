@@ -12,8 +12,8 @@ from tests.members.load import Load, RunningReplica, receipt_keys, running_repli
 def counting(cluster: Cluster, endpoints: Sequence[Endpoint] = ()) -> Iterator[tuple[list[RunningReplica], Load]]:
     """Run three replicas and their clients during the block. Check that they count before, during and after it.
 
-    The values must be exact, and no receipt may be left. Half of the clients use keys. `endpoints`: where the replicas
-    reach the members, if not at the cluster's own endpoints.
+    The values must be exact, and no receipt may remain. Half of the clients use idempotency keys. `endpoints`: the
+    endpoints that the replicas use instead of the cluster's own, such as proxies.
     """
     before = total_of(cluster.endpoints)
     with running_replicas(endpoints or cluster.endpoints) as running, closing(Load(running, keyed_clients=2)) as load:

@@ -50,7 +50,7 @@ class Answer(history.Answer):
 
 @dataclass
 class History:
-    """All answers to increments, and all to reads of a total, in the order in which they arrived."""
+    """The answers to all increments and to all reads of a total, in the order in which they arrived."""
 
     answers: list[Answer] = field(default_factory=list)
     fetches: list[Answer] = field(default_factory=list)
@@ -80,7 +80,7 @@ def running_replicas(
     max_database_bytes: int = SETTINGS.max_database_bytes,
     timeout: float = CLIENT_TIMEOUT,
 ) -> Iterator[list[RunningReplica]]:
-    """Run replicas during the block. Each of them first calls another member.
+    """Run replicas during the block. Each replica starts by calling a different member.
 
     `timeout`: seconds after which a replica gives up an increment.
     """
@@ -113,11 +113,11 @@ class Load:
         Args:
             running: The replicas.
             clients: The number of clients that increment at each replica.
-            keyed_clients: The number of these clients that use keys.
+            keyed_clients: The number of these clients that use idempotency keys.
             interval: The minimum time between two calls of a client, in seconds.
             counters: The counters' names. Each increment is for a random one of them.
-            amounts: The amounts to add, of which each increment also has a random one.
-            on_answer: Is called with each answer. Without it, answers are added to the history.
+            amounts: The amounts to add. Each increment uses a random one of them.
+            on_answer: A callback for each answer. By default, answers are added to the history.
         """
         self.history = History()
         self._on_answer = on_answer or self.history.answers.append
@@ -152,7 +152,7 @@ class Load:
         self._pool.shutdown()
 
     def _fetch(self, number: int) -> None:
-        """Read totals, but not too often."""
+        """Read totals in a loop, at most once per FETCH_INTERVAL."""
         while not self._stopping.wait(max(FETCH_INTERVAL, self._interval)):
             replica, name, sent_at = self._running[number].replica, random.choice(self._counters), time.monotonic()
             with suppress(EtcdUnavailableError):
@@ -167,7 +167,7 @@ class Load:
             self._increment_at(number, random.choice(self._counters), random.choice(self._amounts))
 
     def _increment_with_keys(self, number: int) -> None:
-        """Repeat every increment, at any replica, until it gets a value, or the value is lost."""
+        """Increment with idempotency keys, and retry at random replicas until a value is returned or reported lost."""
         while not self._stopping.wait(self._interval):
             request = random.choice(self._counters), random.choice(self._amounts), uuid.uuid4().hex
             answer = self._increment_at(number, *request)
@@ -183,7 +183,7 @@ class Load:
 
 
 def increment(replica: Replica, number: int = 0, name: str = "", by: int = 1, key: str | None = None) -> Answer:
-    """Increment a counter, and return the answer. `number`: the replica's, for the answer."""
+    """Increment a counter, and return the answer. `number` is the replica number to record in the answer."""
     sent_at = time.monotonic()
     outcome = replica.increment(name, by, key).result()
     answer = Answer(key or uuid.uuid4().hex, sent_at, time.monotonic(), by=by, replica=number, counter=name, key=key)
@@ -210,7 +210,7 @@ def receipt_keys(endpoints: Sequence[Endpoint]) -> set[bytes]:
 
 
 def retry(call: Callable[[], _Result]) -> _Result:
-    """Repeat a call until etcd answers."""
+    """Retry a call until etcd answers."""
     deadline = time.monotonic() + TIMEOUT
     while True:
         try:

@@ -70,7 +70,7 @@ def started(folder, programs, port, *prefix, **environment):
 def running(*arguments, **environment):
     with started(*arguments, **environment) as run:
         yield run
-        for _ in range(2):  # as impatient people do
+        for _ in range(2):  # press Ctrl-C twice, like an impatient user
             run.process.send_signal(signal.SIGINT)
             time.sleep(0.1)
         assert run.process.wait(timeout=60) == 0, run.output

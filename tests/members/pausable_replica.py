@@ -20,7 +20,7 @@ from tests.members.load import Answer, History, Load, running_replicas
 # This replica's number in a history. The others are 0 and 1.
 REPLICA_NUMBER = 2
 
-# Seconds. They are short, so that a short pause is enough to lose the lease.
+# Shortened timeouts, in seconds, so that a brief pause is enough for a replica to lose its lease.
 SHORT_TIMEOUTS = {
     "counter.protocol.epoch_joiner.LEASE_TTL": 3,
     "counter.protocol.recovery.MERGE_TIMEOUT": 1.0,
@@ -30,7 +30,7 @@ SHORT_TIMEOUTS = {
 
 
 class PausableReplica:
-    """Starts and controls that process from outside, and adds its clients' answers to a history."""
+    """A handle that starts and controls the replica's process, and adds its clients' answers to a history."""
 
     def __init__(self, endpoints: Sequence[Endpoint], history: History, counters: Sequence[str]) -> None:
         self._history = history
@@ -56,7 +56,7 @@ class PausableReplica:
         self._process.send_signal(signal.SIGCONT)
 
     def stop(self) -> None:
-        """Stop the replica regularly, and wait until its process has ended."""
+        """Stop the replica gracefully, and wait until its process has exited."""
         assert self._process.stdin is not None
         self._process.stdin.close()
         assert self._process.wait(TIMEOUT) == 0

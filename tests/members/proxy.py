@@ -1,4 +1,4 @@
-"""A proxy that can lose replies. Then a request was executed, but the client does not learn that."""
+"""A TCP proxy that can drop replies, so that a request is executed but the client never learns the outcome."""
 
 import contextlib
 import socket

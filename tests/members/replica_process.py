@@ -18,7 +18,7 @@ APP = Path(__file__).parents[2] / "app"
 
 @contextmanager
 def replica_process(cluster: Cluster, app: Path = APP) -> Iterator[str]:
-    """Run a replica during the block, and yield its URL. `app` is the folder with its release's code."""
+    """Run a replica during the block, and yield its URL. `app` is the folder with the code of the release to run."""
     port = unused_port()
     environment = {
         **os.environ,

@@ -1,4 +1,4 @@
-"""Increments with `above` at several replicas, also during an update from a release that does not know it."""
+"""Increments with `above` at several replicas, including during an upgrade from a release without `above`."""
 
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -41,7 +41,7 @@ def test_concurrent_clients_skip_numbers_only_once(cluster, long_call_timeout):
 def test_earlier_committer_never_counts_without_above(start_cluster, earlier_app, long_call_timeout, caplog):
     cluster = start_cluster()
     with (
-        replica_process(cluster, earlier_app) as committer,  # because its receipt is the oldest
+        replica_process(cluster, earlier_app) as committer,  # the committer, because it starts first
         running_replicas(cluster.endpoints, count=1, timeout=TIMEOUT) as [updated],
     ):
         for above in range(1000, 6000, 1000):

@@ -1,4 +1,4 @@
-"""Backup with real members: its snapshots and its journal together have all increments."""
+"""The backup service with real members. Its snapshots and journal together must contain all increments."""
 
 import json
 import threading
@@ -25,7 +25,7 @@ from tests.members.cluster import wait_until
 
 
 class Writer:
-    """Counts in a thread, slowly enough to leave CPU time to others. etcd has confirmed all up to `last_count`."""
+    """A background writer, throttled to leave CPU time for others. `last_count` is the last total etcd confirmed."""
 
     def __init__(self, endpoints):
         self.last_count = 0
@@ -61,14 +61,14 @@ def writer(start_cluster):
 
 
 def wait_until_saved(backup, writer):
-    """Wait until backup has the writer's current count, and return that count."""
+    """Wait until the backup service has saved the writer's current count, and return that count."""
     count = writer.last_count
     wait_for_count(count, backup)
     return count
 
 
 def wait_for_count(count, backup):
-    """Wait until backup's journal has this count."""
+    """Wait until the journal has this count."""
 
     def has_count():
         try:

@@ -1,4 +1,4 @@
-"""The controller and `/status` tell an expired certificate of a real member from a member that does not answer."""
+"""The controller and `/status` distinguish a real member with an expired certificate from an unreachable member."""
 
 import json
 import socket
@@ -28,7 +28,7 @@ def identities(tmp_path):
 
 @pytest.fixture
 def member(programs, tmp_path, identities, monkeypatch, flaw):
-    """A member whose certificate has a flaw, or None. The controller takes it for etcd-0."""
+    """A member whose certificate has the given flaw, if any. The controller treats it as etcd-0."""
     ports, identity = unused_ports(), identities.make("root", flaw)
     member = MemberProcess("etcd0", tmp_path, next(ports), next(ports))
     clients, peers = (f"https://127.0.0.1:{port}" for port in (member.client_port, member.peer_port))

@@ -18,12 +18,13 @@ from tests.ports import unused_port, unused_ports
 
 PAGE = ROOT / "docs" / "from-a-simple-counter.md"
 
-# bash's message when a job was killed. An interactive bash has another message.
+# Matches the message that a non-interactive bash prints for a killed job. The reader's interactive bash prints a
+# different one.
 _JOB_ENDED = re.compile(r"bash: line \d+: +\d+ (Killed|Terminated) ")
 
 
 class Terminal:
-    """A shell that is used like a reader's terminal: the next command is typed after the output of the last one."""
+    """A shell that is used like a reader's terminal. Each command is sent after the previous one's output arrives."""
 
     def __init__(self, folder):
         (folder / ".curlrc").write_text("no-progress-meter\n")  # as if the output went to a terminal
@@ -40,7 +41,7 @@ class Terminal:
         threading.Thread(target=self._read, daemon=True).start()
 
     def type(self, command, line_count):
-        """Type a command, and return its output, with that of programs in the background.
+        """Run a command, and return its output, including the output of background jobs.
 
         `line_count`: the minimum number of lines to wait for.
         """
@@ -83,15 +84,15 @@ def shared_checkout(tmp_path_factory, programs):
 
 @pytest.fixture
 def follow(shared_checkout):
-    """Return a function that types the commands under one of the page's headings."""
+    """Return a function that runs the commands under one of the page's headings."""
     with closing(Terminal(shared_checkout)) as terminal:
         yield partial(type_commands, terminal)
 
 
 def type_commands(terminal, heading, run=None):
-    """Type the commands under one of the page's headings, and return their output, which must match the page.
+    """Run the commands under one of the page's headings, and return their output, which must match the page.
 
-    `run`: the `make run` whose member `etcd1` has the process ID 4711 on the page.
+    `run`: a running `make run`. The process ID of its member `etcd1` replaces the 4711 in the page's commands.
     """
     ports = unused_ports()
     numbers = {"8001": next(ports), "8002": next(ports), "4711": run and run.process_of("etcd1")}
@@ -102,7 +103,7 @@ def type_commands(terminal, heading, run=None):
             output = terminal.type(command, len(expected.splitlines()))
         else:
             output = repeat_until_output(partial(terminal.type, command, 0)) if expected else terminal.type(command, 0)
-        if run and command.startswith("kill -9"):  # readers type more slowly than etcd elects a leader
+        if run and command.startswith("kill -9"):  # a human reader would be slower than the leader election
             wait_until(lambda: run.get("/increment").get("value"), "there is a leader")
         outputs.append("\n".join(output))
         assert re.fullmatch(pattern(expected), outputs[-1]), (command, outputs[-1])
@@ -110,14 +111,15 @@ def type_commands(terminal, heading, run=None):
 
 
 def repeat_until_output(command):
-    """Repeat a command until it prints something, as the page advises, and return its output."""
+    """Retry a command until it prints something, as the page advises, and return its output."""
     output = []
     wait_until(lambda: output.extend(command()) or output, "the command prints something")
     return output
 
 
 def test_killed_process_leaves_nobody_who_answers(tmp_path, programs):
-    # Not in the shared checkout: the first value is 1 only if the next lesson, with the same total, has not yet run.
+    # Don't use the shared checkout. The next lesson uses the same total, so the first value is 1 only if that lesson
+    # has not run yet.
     with checkout(tmp_path, programs), closing(Terminal(tmp_path)) as terminal:
         type_commands(terminal, "One process")
 
@@ -171,8 +173,8 @@ def commands(heading):
 def pattern(output):
     """Return a regular expression for a command's output on the page.
 
-    `...` stands for any text. If the output ends with a line of only that, or is about transactions, its numbers may
-    differ, too.
+    `...` matches any text. The numbers may differ too, if the output's last line is just `...` or reports how many
+    transactions were applied.
     """
     text = re.escape(output).replace(re.escape("..."), "(?s:.*)")
     varies = output.endswith(("\n...", "transactions were applied"))

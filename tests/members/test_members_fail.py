@@ -42,7 +42,8 @@ def test_without_quorum_every_increment_fails_in_time(cluster):
             lambda: {answer.replica for answer in load.history.answers if answer.ended_at > deadline} == {0, 1, 2},
             "every replica answers",
         )
-        # An increment with a key may have been counted before that, and get its value now, by a replica's watch.
+        # Ignore increments with an idempotency key. One may have been counted before the quorum was lost, and get its
+        # value only now, through a replica's watch.
         values = [
             answer for answer in load.history.answers if answer.ended_at > deadline and answer.value and not answer.key
         ]

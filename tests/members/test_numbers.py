@@ -58,7 +58,7 @@ def counter_with_clients(programs, tmp_path_factory):
 
 @pytest.fixture(autouse=True)
 def new_counters(own_cluster, tmp_path, monkeypatch):
-    """Delete the counters before each recipe, and change to an empty folder, where the recipe makes its database."""
+    """Delete the counters before each recipe, and change to an empty folder for the recipe's database."""
     for prefix in ("n/", "k"):
         own_cluster.etcdctl("del", "--prefix", prefix)
     monkeypatch.chdir(tmp_path)
@@ -82,7 +82,7 @@ def test_orders_get_no_gaps_from_failures(own_cluster, replica):
 
 
 def test_orders_get_no_gaps_from_concurrent_calls(replica, monkeypatch):
-    monkeypatch.setattr("sqlite3.connect", partial(sqlite3.connect, timeout=TIMEOUT))  # however slow the disk is
+    monkeypatch.setattr("sqlite3.connect", partial(sqlite3.connect, timeout=TIMEOUT))  # tolerate a slow disk
 
     def sell(_):
         shop = run_example("No gaps", replica)
@@ -146,20 +146,20 @@ def test_tickets_are_sold_up_to_the_limit(replica):
 
 
 def test_returned_ticket_is_not_held_again(replica):
-    shop = run_example("Sell 500 tickets", replica)  # it sells the first one
+    shop = run_example("Sell 500 tickets", replica)  # the example sells ticket 1
     shop["TICKETS"] = 2
 
     def buy():
         return retry(shop["sell"], shop["new_attempt"]())
 
     assert buy() == 2
-    retry(shop["take_back"], 2)  # not 1, whose key the replica may still know from the test above
+    retry(shop["take_back"], 2)  # not ticket 1, whose idempotency key the replica may remember from the test above
     assert [buy(), buy()] == [3, None]
 
 
 def test_each_year_has_its_own_series_without_gaps(replica):
     with closing(Proxy(Endpoint("127.0.0.1", urlsplit(replica).port))) as proxy:
-        shop = run_example("A series for each year", f"http://127.0.0.1:{proxy.endpoint.port}")  # it stores the first
+        shop = run_example("A series for each year", f"http://127.0.0.1:{proxy.endpoint.port}")  # stores invoice 1
         numbers = []
         for year in (2026, 2026, 2027, 2027, 2026, 2027):
             invoice = shop["add_invoice"]("coffee", date(year, 1, 1))
@@ -212,14 +212,14 @@ def test_old_count_tells_a_repeat_from_an_earlier_release(replica):
     ids=["in order", "JavaScript first"],
 )
 def test_recipes_work_one_after_the_other(own_cluster, capfd, headings, printed):
-    with replica_process(own_cluster) as url:  # which knows no keys of other tests
+    with replica_process(own_cluster) as url:  # a new replica remembers no idempotency keys from other tests
         for heading in headings:
             if heading == "JavaScript":
                 subprocess.run(["node", "--input-type=module", "-"], input=examples(heading, url)[0], text=True)
             else:
                 run_example(heading, url)
     lines = capfd.readouterr().out.splitlines()
-    assert [line for line in lines if not line.startswith("{")] == printed  # the others are the replica's log
+    assert [line for line in lines if not line.startswith("{")] == printed  # JSON lines are the replica's log
 
 
 def test_counter_in_use_is_raised_but_not_lowered(own_cluster, replica):
@@ -283,7 +283,7 @@ def run_example(heading, url):
 
 
 def retry(call, *arguments):
-    """Repeat a call until there is an answer, as the page advises, and return the answer."""
+    """Retry a call until the counter responds, as the page advises, and return the call's result."""
     answers = []
 
     def is_answered():
@@ -291,7 +291,7 @@ def retry(call, *arguments):
             answers.append(call(*arguments))
         except OSError as error:
             if isinstance(error, HTTPError) and error.code < 500:
-                raise  # a repeat would fail in the same way
+                raise  # a retry would fail in the same way
         return bool(answers)
 
     wait_until(is_answered, "the counter answers")
@@ -338,7 +338,7 @@ def add_failing_order(shop):
 
 
 def add_order_whose_number_is_lost(shop, proxy):
-    """Add an order, and have a replica count it, but lose the replica's answer."""
+    """Add an order, and have a replica count it, but drop the replica's response."""
     shop["add_order"]("coffee")
     with lost_reply(proxy), pytest.raises(ConnectionError):
         shop["number_orders"]()

@@ -1,4 +1,4 @@
-"""Backup with a real etcd and a real S3 server: what reaches the bucket, and what comes back from it."""
+"""The backup service's uploads to a bucket and its recovery from one, with a real etcd and a real S3 server."""
 
 import base64
 import math
@@ -45,13 +45,16 @@ def garage(tmp_path):
 
 @pytest.fixture
 def objects(garage):
-    """Return the objects of the deployment under test, as people see them."""
+    """Return an S3 client for the objects of the deployment under test."""
     return garage.client("prod")
 
 
 @pytest.fixture
 def start(start_backup, garage, monkeypatch):
-    """Start a backup with a bucket. By default, its volume is new, its etcd does not answer, and there is no record."""
+    """Return a function that starts a backup service with a bucket.
+
+    By default, the service has a new volume, its etcd is unreachable, and there is no record.
+    """
     monkeypatch.setattr(offsite, "INTERVAL", 0.1)
     monkeypatch.setattr(offsite, "CHECK_INTERVAL", 0.3)
     monkeypatch.setattr(offsite, "MAX_STARTUP_WAIT", 600)
@@ -95,7 +98,7 @@ class Running:
         wait_until_copied(self.backup)
 
     def totals_in(self, backup):
-        """Return the totals with which an epoch would begin from a backup's volume."""
+        """Return the totals that a new epoch would restore from a backup service's volume."""
         return self.own_totals(backup.totals_in("latest"))
 
     def own_totals(self, totals):
@@ -133,7 +136,7 @@ def wait_for_problem(backup, reason):
 
 
 def wait_until_filled(backup):
-    """Return the overview that the controller gets once backup has a snapshot."""
+    """Wait until the backup service has a snapshot, and return the overview that the controller then gets."""
     overviews = []
 
     def is_filled():
@@ -165,7 +168,7 @@ def names(objects, folder):
 
 
 def upload_another_snapshot(running, objects, monkeypatch):
-    """Take a snapshot, and let the bucket's one be too old until it has a successor."""
+    """Take a snapshot, and force its upload by treating the bucket's snapshot as expired until the upload is done."""
     revision = running.backup.take_snapshot("request").revision
     with monkeypatch.context() as patch:
         patch.setattr(offsite, "SNAPSHOT_LIFETIME", timedelta())
@@ -259,7 +262,7 @@ def test_journal_is_used_beyond_a_gap(running, start, objects, spoil, caplog):
 
     assert running.totals_in(backup) == {"invoices": 3, "orders": 1}
     assert f"lacks the revisions {lost_revision} to {lost_revision}" in caplog.text
-    # So replicas that have survived merge all that they know, and begin a new count epoch.
+    # The empty view makes surviving replicas merge everything that they remember, and begin a new count epoch.
     assert parse_epoch(changes_after_snapshot(backup)[keys.EPOCH]).restored_view == View()
 
 
@@ -345,11 +348,11 @@ def test_hanging_bucket_delays_no_local_backup(cluster, start):
     with socket.create_server(("127.0.0.1", 0)) as server, closing(EtcdClient(cluster.endpoints)) as etcd:
         server.settimeout(60)
         backup = start(cluster.endpoints, offsite_endpoint=f"http://127.0.0.1:{server.getsockname()[1]}")
-        with server.accept()[0]:  # backup's request gets no answer
+        with server.accept()[0]:  # the backup service's request gets no response
             revision = etcd.transact(TxnRequest(success=[put(keys.total_key("hanging"), b"1")])).header.revision
             wait_until(lambda: backup.overview()["log"]["complete_to"] >= revision, "the journal has it")
             assert backup.take_snapshot("request").revision >= revision
-            assert (bucket_of(backup)["age"], bucket_of(backup)["problem"]) == (None, None)  # it still waits
+            assert (bucket_of(backup)["age"], bucket_of(backup)["problem"]) == (None, None)  # still waiting
 
 
 def test_other_stack_neither_continues_nor_writes(running, start, objects):

@@ -7,8 +7,8 @@ from tests.members.replica_process import replica_process
 
 TIMEOUT = 600.0
 
-# The counter ignores unknown parameters. No schema can say that a total has reached its limit (412), or that a key was
-# used before with another `by` (422).
+# Generate no unknown parameters, because the counter ignores them. Accept 412 (the total has reached its limit) and 422
+# (the idempotency key was used with another `by`) for valid requests, because a schema can't express these conditions.
 CONFIG = """
 [generation]
 allow-extra-parameters = false

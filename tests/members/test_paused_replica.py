@@ -1,4 +1,4 @@
-"""A replica that is paused past its lease loses its receipt, and counts on with another one when it wakes up."""
+"""A replica that is paused for longer than its lease loses its receipt, and resumes counting with a new one."""
 
 from contextlib import ExitStack, closing
 
@@ -12,13 +12,13 @@ from tests.members.proxy import Proxy
 
 @pytest.mark.usefixtures("short_timeouts")
 def test_paused_replica_counts_again_with_new_receipt(cluster):
-    """Its last batch is counted, but the replica can no longer find out the values."""
+    """The replica's last batch before the pause is counted, but the replica can no longer find out the values."""
     before = total_of(cluster.endpoints)
     with ExitStack() as stack:
         proxies = [stack.enter_context(closing(Proxy(member.endpoint))) for member in cluster.members]
         running = stack.enter_context(running_replicas(cluster.endpoints, count=2))
         load = stack.enter_context(closing(Load(running)))
-        load.wait_for_progress()  # so that one of these two replicas commits the batches of all
+        load.wait_for_progress()  # so that one of these two replicas becomes the committer
         pausable = stack.enter_context(pausable_replica([proxy.endpoint for proxy in proxies], load.history))
         pausable.wait_for_progress()
         receipts_before = receipt_keys(cluster.endpoints)

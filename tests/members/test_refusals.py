@@ -1,4 +1,4 @@
-"""Requests that etcd refuses: repeated batches, compacted revisions, and all writes to a full database."""
+"""Requests that etcd refuses: retries of a committed batch, compacted revisions, and writes to a full database."""
 
 from contextlib import closing
 from dataclasses import replace

@@ -1,4 +1,7 @@
-"""Results of keys fill etcd only up to a limit. After that, increments without a key and slow clients still count."""
+"""Idempotency key results may fill etcd only up to a capacity limit.
+
+Beyond that limit, increments without a key and increments from slow clients are still counted.
+"""
 
 from aetcd.rpc import TxnRequest
 
@@ -7,7 +10,7 @@ from etcd.operations import put
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.load import increment, retry, running_replicas, total_of
 
-# Bytes that the test leaves for results: too few for a thousand.
+# The capacity that the tests leave for results, in bytes. It is less than a thousand results need.
 FREE_BYTES = 50_000
 
 

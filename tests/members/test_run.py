@@ -33,7 +33,7 @@ def test_run_survives_kills_and_next_run_continues(tmp_path, programs):
 
 
 def test_run_outlives_its_terminal_but_not_a_kill(tmp_path, programs):
-    """It also runs with a locale in which the page's characters can't be read."""
+    """The test uses an ASCII locale, to check that the page's non-ASCII characters are still read correctly."""
     ascii_locale = {"LC_ALL": "C", "PYTHONCOERCECLOCALE": "0", "PYTHONUTF8": "0"}
     with started(tmp_path, programs, unused_port(), "nohup", **ascii_locale) as run:
         ignored_signals = re.findall(r"SigIgn:\s(\w+)", Path(f"/proc/{run.process.pid}/status").read_text())[0]

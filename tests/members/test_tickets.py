@@ -1,4 +1,4 @@
-"""Clients compete for a limited number of tickets, while a member of etcd and a replica are killed."""
+"""Clients compete for a limited number of tickets, while an etcd member and a replica are killed."""
 
 import random
 import uuid
@@ -16,7 +16,7 @@ CLIENTS = 50
 
 
 def buy(running, name, sold):
-    """Buy tickets until none is left. Repeat each request with its key, at any replica, until its outcome is known."""
+    """Buy tickets until none is left. Retry each request with its idempotency key until the outcome is known."""
     while True:
         key, outcome = uuid.uuid4().hex, None
         while not isinstance(outcome, int | OverLimit):

@@ -1,4 +1,4 @@
-"""An upgrade from format 1: the count continues, and keys keep their results."""
+"""An upgrade from data format 1. The count continues, and idempotency keys keep their results."""
 
 from contextlib import closing
 
@@ -10,7 +10,7 @@ from etcd.keys import result_key
 from etcd.operations import put
 from tests.members.load import all_keys, increment, retry, running_replicas, total_of
 
-# Data as replicas and the controller of the first release wrote them.
+# The data that the first release's replicas and controller wrote.
 FORMAT_1_DATA = {
     b"c/base": b"40",
     b"c/s/0a1b": b"2 9",
@@ -23,7 +23,7 @@ FORMAT_1_DATA = {
 def test_counting_continues_with_format_1_data(start_cluster):
     cluster = start_cluster()
     with closing(EtcdClient(cluster.endpoints)) as etcd:
-        owner = put(b"o/0a1b", b"127.0.0.1:8081", retry(lambda: etcd.grant_lease(60)))  # of a replica that hangs
+        owner = put(b"o/0a1b", b"127.0.0.1:8081", retry(lambda: etcd.grant_lease(60)))  # left by a hanging replica
         etcd.transact(TxnRequest(success=[owner, *(put(key, value) for key, value in FORMAT_1_DATA.items())]))
         assert read_count(etcd).count == 42, "backup can read the count before the migration"
     with running_replicas(cluster.endpoints, timeout=30) as running:

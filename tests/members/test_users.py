@@ -1,4 +1,4 @@
-"""etcd's authentication by certificates, with a real member."""
+"""etcd's client certificate authentication, with a real member."""
 
 import time
 from contextlib import closing
@@ -28,7 +28,7 @@ from tests.ports import unused_ports
 
 
 class TlsMember(cluster.MemberProcess):
-    """A member that uses TLS. `endpoint_for` is for clients with the certificate of a role."""
+    """A member that uses TLS. `endpoint_for` returns an endpoint that connects with a role's client certificate."""
 
     def endpoint_for(self, role):
         return Endpoint(self.host, self.client_port, self.identities.make(role))

@@ -16,7 +16,7 @@ from tools import conda_forge
 
 
 def pytest_runtest_setup():
-    skip_after(share=0.5)  # the tests on a local cluster come later, and the most important ones must have time
+    skip_after(share=0.5)  # leave time for the most important tests on a local cluster, which run later
 
 
 def _programs_of(*packages):
@@ -25,7 +25,7 @@ def _programs_of(*packages):
     return conda_forge.install(packages, print)
 
 
-# Fixtures of the session run before a test gets a home of its own, so the programs stay in the user's cache.
+# Session fixtures run before a test gets its own home directory, so the binaries are installed into the user's cache.
 
 
 @pytest.fixture(scope="session")
@@ -42,14 +42,15 @@ def kubectl_program():
 def pulumi_program(request):
     """Return the path of conda-forge's CLI, or of the one that the user has installed."""
     if request.param == "pinned":
-        # It is too old for our program, and has no providers, but enough for stacks, states, passphrases and backends.
+        # This CLI is too old for our Pulumi program, and has no providers. It is sufficient for testing stacks, states,
+        # passphrases and backends.
         return _programs_of("pulumi-core", "pulumi-sdk-python") / "pulumi"
     return Path(pulumi_cli.path() or pytest.skip("there is no `pulumi` on PATH; `make pulumi-cli` installs it"))
 
 
 @pytest.fixture(scope="session")
 def virtualenv(tmp_path_factory):
-    """Return a virtual environment with Pulumi's SDK, but no package whose provider the CLI would download."""
+    """Return a virtual environment with the Pulumi SDK, but without provider packages, which would cause downloads."""
     folder = tmp_path_factory.mktemp("virtualenv")
     venv.create(folder, symlinks=True)
     [packages] = folder.glob("lib/*/site-packages")
@@ -64,7 +65,7 @@ def project(pulumi_program, virtualenv, home, tmp_path, monkeypatch):
     """Create a checkout with a tiny program, and put the CLI on PATH."""
     for variable in [name for name in os.environ if name.startswith("PULUMI_")]:
         monkeypatch.delenv(variable)
-    # The CLI ignores HOME. Without this, `pulumi login` would replace the user's own login.
+    # The CLI ignores HOME. Without this, `pulumi login` would overwrite the user's credentials.
     monkeypatch.setenv("PULUMI_HOME", str(home / ".pulumi"))
     monkeypatch.setenv("PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION", "true")
     monkeypatch.setenv("PATH", str(pulumi_program.parent), prepend=os.pathsep)

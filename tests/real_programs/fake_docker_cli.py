@@ -1,9 +1,9 @@
-"""A program that stands in for `docker`, behind the real kind. It runs no container, and refuses unknown arguments.
+"""A fake `docker` CLI for the real kind to call. It runs no containers, and rejects unknown arguments.
 
 Its files are in the folder $FAKE_DOCKER:
     containers/NAME: A container's cluster, role and state.
-    admin.conf, api_port: The kubeconfig in a control plane's node, and the port of its API server.
-    interrupt: If this file exists, the user presses Ctrl-C while kind runs kubeadm.
+    admin.conf, api_port: The control plane node's kubeconfig, and the API server's port.
+    interrupt: If this file exists, the fake simulates Ctrl-C while kind runs kubeadm.
     refused: The calls that this program does not know.
 """
 
@@ -26,7 +26,7 @@ _RUN = re.compile(
 _EXEC = r"exec --privileged (-i )?\S+ "
 _ADMIN = "--kubeconfig=/etc/kubernetes/admin.conf"
 
-# The calls whose answer is always the same, as regular expressions.
+# The calls whose output is always the same, as regular expressions, each with its output.
 _ANSWERS = {
     "-v": "Docker version 29.0.0",
     r"info --format \{\{json \.\}\}": '{"CgroupDriver": "systemd", "CgroupVersion": "2"}',

@@ -18,7 +18,8 @@ runtime:
 main: program/
 """
 
-# Like our program, it keeps the context in the resource `fixed-settings`. Its outputs show the config that it got.
+# Like our Pulumi program, this one stores the context in the resource `fixed-settings`. Its outputs show the config
+# that it received.
 PROGRAM = """
 import pulumi
 
@@ -55,7 +56,7 @@ class Project:
         return subprocess.check_output(command, cwd=self.folder, env=environment, input=stdin, text=True)
 
     def import_state(self, cli, *resources, context=None, creating=()):
-        """Create a stack as `make` does, with the state of a deployment. `creating` are interrupted creations."""
+        """Create a stack as `make` does, and import a state. `creating` lists resources with a pending create."""
         cli._prepare()
         stack = cli.config.stack
         outputs = {"output": {"context": context or cli.config["context"]}}
@@ -72,7 +73,7 @@ class Project:
 
 
 def resource(kind, name, stack="dev", **fields):
-    """Return a resource of a state. It is a component, for which the CLI needs no provider."""
+    """Return a resource entry for a Pulumi state. It is a component, so the CLI needs no provider for it."""
     return {"urn": f"urn:pulumi:{stack}::ha-counter::{kind}::{name}", "type": kind, "custom": False, **fields}
 
 

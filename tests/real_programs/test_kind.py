@@ -1,4 +1,4 @@
-"""`make up` with a stack whose own context is kind's. The real kind runs in front of a stand-in for Docker."""
+"""`make up` for a stack whose context is a kind cluster. The tests use the real kind with a fake Docker CLI."""
 
 import json
 import os
@@ -23,7 +23,7 @@ KINDS = json_answer({"kind": "APIResourceList", "resources": [{"name": "pods", "
 
 @pytest.fixture(autouse=True)
 def docker(kind_program, install, tmp_path, monkeypatch):
-    """Put both programs on PATH, and return the folder of the stand-in's files. Our kind.yaml gets an unused port."""
+    """Put kind and the fake Docker CLI on PATH, and return the fake's folder. kind.yaml gets an unused host port."""
     folder = tmp_path / "docker"
     (folder / "containers").mkdir(parents=True)
     (folder / "refused").touch()
@@ -41,7 +41,7 @@ def docker(kind_program, install, tmp_path, monkeypatch):
 
 @pytest.fixture(autouse=True)
 def api_server(docker, tmp_path):
-    """Run the cluster's API server. The kubeconfig that kind exports leads there."""
+    """Run a fake API server, which the kubeconfig that kind exports points to."""
     identities = Identities(tmp_path / "identities")
     admin = identities.make("root")
     entries = {
@@ -95,7 +95,7 @@ def test_kubeconfig_in_home_gets_the_context(docker, home, monkeypatch, has_clus
 
 
 def test_api_server_without_permissions_is_awaited(docker, api_server):
-    """An API server has no permissions yet in the first seconds after its start."""
+    """An API server denies requests in the first seconds after it starts, until it has loaded the permissions."""
     add_stopped_cluster(docker)
     api_server.answers["GET /api/v1"] = [Answer(b"{}", 403), KINDS]
 

@@ -1,4 +1,4 @@
-"""kubectl is the judge of what a kubeconfig means: it and we send the same requests to a server on this machine."""
+"""Our Kubernetes client must interpret a kubeconfig as kubectl does, so both must send the same requests."""
 
 import base64
 import json
@@ -21,7 +21,7 @@ from tests.app.identities import Identities
 from tests.socks_proxy import socks_proxy
 from tools.kube.kube import Kube
 
-# The answers by the end of their paths. All other requests get 403.
+# The server's responses, by path suffix. All other requests get 403.
 ANSWERS = {
     "/api": {"kind": "APIVersions", "versions": ["v1"]},
     "/apis": {"kind": "APIGroupList", "groups": []},
@@ -29,14 +29,14 @@ ANSWERS = {
     "/pods/web": {"apiVersion": "v1", "kind": "Pod", "spec": {"containers": [{}]}, "status": {"phase": "Running"}},
 }
 
-# Prints a login whose token is its argument, and then the name of its working directory.
+# An exec credential plugin. Its token consists of its argument, $SUFFIX and the name of its working directory.
 PLUGIN = """#!/bin/sh
 printf '{"apiVersion": "client.authentication.k8s.io/v1", "kind": "ExecCredential", "status": {"token": "%s"}}' \
     "$1$SUFFIX-$(basename "$(pwd -P)")"
 """
 
 
-# Prints a login with the certificate beside it.
+# An exec credential plugin that returns the client certificate from the plugin's own folder.
 CERTIFICATE_PLUGIN = f"""#!{sys.executable}
 import json, pathlib
 files = {{"clientCertificateData": "user.crt", "clientKeyData": "user.key"}}
@@ -73,7 +73,8 @@ CERTIFICATE = {"client-certificate": "user.crt", "client-key": "user.key"}
 BEHIND_BASTION = {"server": "https://api.invalid/prod", "tls-server-name": "etcd0"}
 IMPERSONATION = {"as": "jürgen", "as-uid": "7", "as-groups": ["a", "b"], "as-user-extra": {"x.io/y": ["1", "2"]}}
 
-# The files in KUBECONFIG, each in a folder of its own. None is a missing file. `judge` replaces the capitals.
+# Test cases, each a list of the files in KUBECONFIG. Each file is written to its own folder, and None stands for a
+# missing file. The fixture `judge` replaces uppercase placeholders such as HTTPS.
 KUBECONFIGS = {
     "first current context": [STAGING, PROD],
     "empty and missing files": ["", None, "# nothing\n", STAGING],
@@ -106,7 +107,7 @@ KUBECONFIGS = {
     "proxy": [config("prod", cluster={"server": "http://127.0.0.1:1", "proxy-url": "PLAIN"})],
 }
 
-# With these, neither sends a request.
+# Kubeconfigs with which neither kubectl nor our client sends a request.
 REFUSED = {
     "no current context": [config("prod", current=False)],
     "unknown current context": [{"current-context": "gone"}, PROD],

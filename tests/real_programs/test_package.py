@@ -1,4 +1,4 @@
-"""The installed package, with the lowest versions that it allows. tests/e2e/test_command.py gives it a cluster."""
+"""The installed package, with its lowest allowed dependency versions. For cluster tests, see e2e/test_command.py."""
 
 import os
 import re
@@ -16,7 +16,8 @@ from tests.installation import install_lowest
 # The packages that the tests below need themselves.
 TOOLS = ("pytest", "cryptography", "docker", "hypothesis", "obstore", "openapi-spec-validator")
 
-# The tests of all that depends on a package's version: the program, the component, the client, and the replicas.
+# The tests of the code that is sensitive to dependency versions: the Pulumi program, the component, the Kubernetes
+# client, and the replicas.
 PROGRAM_TESTS = ["tests/infra/test_golden.py", "tests/infra/test_ha_counter.py", "tests/tools/kube/test_kube.py"]
 OTHER_TESTS = [
     "tests/real_programs/test_kubectl.py",
@@ -33,7 +34,7 @@ def python(tmp_path_factory):
 
 
 def test_each_dependency_has_its_lowest_version(python):
-    """Otherwise, another package has raised one, and the tests below say nothing about its bound."""
+    """If another package forces a newer version, the tests below don't verify that dependency's lower bound."""
     dependencies = map(Requirement, tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"])
     bounds = {each.name: [one.version for one in each.specifier if one.operator == ">="] for each in dependencies}
     program = "import importlib.metadata, sys; print(*map(importlib.metadata.version, sys.argv[1:]))"
@@ -70,5 +71,5 @@ def test_mypy_accepts_outputs_where_docs_allow_them(python, tmp_path):
 
 @pytest.fixture(scope="module")
 def real_environment():
-    """Return the environment with the user's home, where the programs for the tests are."""
+    """Return the environment with the user's real home directory, whose cache has the binaries that the tests need."""
     return dict(os.environ)

@@ -1,4 +1,4 @@
-"""Stacks that users made with the CLI, in a backend and with a passphrase of their own."""
+"""Stacks that users created with the Pulumi CLI, with their own backend and passphrase."""
 
 import json
 import re

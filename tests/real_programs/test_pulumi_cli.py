@@ -1,4 +1,4 @@
-"""The wrapper around the Pulumi CLI: stack files, states, and what killed runs leave."""
+"""The wrapper around the Pulumi CLI: stack files, states, and cleanup after killed runs."""
 
 import json
 import os
@@ -61,7 +61,7 @@ def test_stack_file_copy_is_updated_and_keeps_salt(cli, project, backend):
     project.cli(registry="localhost:5001").up()
     assert cli.output("config") == "required localhost:5001 089"
     salt = read_copy()["encryptionsalt"]
-    # Only Pulumi's cloud has environments, so the CLI can't run with this one.
+    # Only Pulumi Cloud supports `environment`, so the CLI can't run with this stack file.
     project.stack_file("dev").write_bytes(TRACKED + b"environment: [org/prod]\n")
     cli._prepare()
     project.stack_file("dev").write_bytes(TRACKED.replace(b"required", b"preferred"))
@@ -170,7 +170,7 @@ def test_object_of_interrupted_creation_is_deleted(cli, project, monkeypatch, co
 
 @pytest.mark.parametrize("command", ["up", "down"])
 def test_command_locks_its_stack(cli, monkeypatch, command):
-    """Otherwise, objects that another run is still creating would look like those that a killed run has left."""
+    """Without the lock, objects that another run is still creating would look like leftovers of a killed run."""
     lock = cli.config.state_file.with_suffix(".lock")
     original_run, locked = subprocess.run, []
 

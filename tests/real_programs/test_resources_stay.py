@@ -1,4 +1,7 @@
-"""An upgrade replaces no resource that holds the count. Pulumi would if its URN, provider or identity changed."""
+"""An upgrade must not replace a resource that holds the count.
+
+Pulumi would replace a resource if its URN, provider, name or an immutable input changed.
+"""
 
 import json
 import sys
@@ -11,7 +14,7 @@ COMPONENT = """import ha_counter
 ha_counter.HaCounter("mine", {"namespace": "a", "context": "b", "registry": "c.example", "platform": "linux/amd64"})
 """
 
-# This runs in each checkout, with that one's test helpers.
+# This script runs in each checkout, and uses that checkout's test helpers.
 LIST_RESOURCES = """import json, pathlib, sys
 from tests.infra.configs import dev_config
 from tests.infra.program_run import run_program
@@ -20,7 +23,7 @@ resources = {each.urn: [each.type, each.options.provider, each.inputs] for each 
 pathlib.Path(sys.argv[1]).write_text(json.dumps(resources))
 """
 
-# The inputs that can't be changed in place, by the end of the type. For None, that is the whole spec.
+# The spec fields that can't be changed in place, by kind. None means the whole spec.
 IMMUTABLE = {
     "StatefulSet": ("selector", "serviceName", "volumeClaimTemplates", "podManagementPolicy"),
     "PersistentVolume": None,
@@ -31,7 +34,8 @@ IMMUTABLE = {
 
 
 def identities(checkout, folder, *program):
-    # An earlier release's code must come before this checkout's, which the virtual environment provides.
+    # PYTHONPATH makes the earlier release's code take precedence over this checkout's, which the virtual environment
+    # provides.
     run([sys.executable, "-c", LIST_RESOURCES, str(folder / "list.json"), *program], checkout, PYTHONPATH="infra:app")
     found = {}
     for urn, (type_, provider, inputs) in json.loads((folder / "list.json").read_text()).items():

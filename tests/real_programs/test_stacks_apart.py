@@ -1,4 +1,4 @@
-"""Stacks that share a context, or whose contexts have similar names. No command for one affects another."""
+"""A command for one stack must not affect another, even if their contexts are the same or have similar names."""
 
 import sys
 

@@ -1,4 +1,7 @@
-"""Scenarios with a real bucket. Where two histories meet, `orders` is larger in one, and `invoices` in the other."""
+"""Scenarios with a real bucket.
+
+In scenarios that merge two histories, `orders` is larger in one history, and `invoices` is larger in the other.
+"""
 
 import json
 import shutil
@@ -50,7 +53,7 @@ def _count_and_upload(deployment, **increments):
 
 
 def _deploy_again(deployment, **backup_variables):
-    """Start what is stopped, in the order of `pulumi up`."""
+    """Start the stopped components, in the same order as `pulumi up`."""
     deployment.restart_backup(**backup_variables)
     wait_until(lambda: deployment.backup_status() is not None, "backup answers")
     deployment.start_controller()
@@ -59,7 +62,7 @@ def _deploy_again(deployment, **backup_variables):
 
 
 def _stop_all(deployment):
-    """End all pods, and keep the volumes and the record."""
+    """Stop all pods, but keep the volumes and the record."""
     deployment.stop_controller()
     deployment.stop_backup()
     for member in range(3):
@@ -67,14 +70,14 @@ def _stop_all(deployment):
 
 
 def _wait_for_advice(deployment):
-    """Wait until the backup of a running deployment has found another history."""
+    """Wait until the backup service reports another history in the bucket, and check that it advises a merge."""
     wait_until(lambda: deployment.bucket().get("problem"), "backup reports a problem", timeout=2 * TIMEOUT)
     assert "another deployment is counting" in deployment.bucket()["problem"]
     assert _MERGE_ADVICE in deployment.bucket()["problem"]
 
 
 def _assert_members_wait(deployment, advice=_MERGE_ADVICE):
-    """Check that the controller has refused to start all members, and names the remedy."""
+    """Check that the controller lets no member start, and that each member logs the advice."""
     for member in range(3):
         log = deployment.folder / f"etcd-{member}.log"
         wait_until(lambda: advice in log.read_text().splitlines()[-1], "the member waits")  # noqa: B023
@@ -88,7 +91,7 @@ def _restore(deployment, wish=Wish.CONTINUE, **arguments):
 
 
 def _assert_continues_from(deployment, *histories):
-    """Check that each counter continues from its largest value, in a new count epoch, and that the bucket gets it."""
+    """Check that each counter continues from its largest value in a new count epoch, and that uploads work again."""
     largest = {name: max(values.get(name, 0) for values, _ in histories) for name in ("orders", "invoices")}
     values, count_epoch = _count_and_upload(deployment, orders=1, invoices=1)
     assert values == {name: value + 1 for name, value in largest.items()}
@@ -104,14 +107,14 @@ def _assert_survives_loss(deployment, history):
 
 
 def _lose_bucket_to_drill(deployment):
-    """Have a second deployment take the bucket, while the first one goes on. Returns both histories."""
+    """Have a second deployment take over the bucket while the first one keeps counting. Returns both histories."""
     _count_and_upload(deployment, orders=10, invoices=10)
     drill = count_elsewhere(deployment.backup_variables, invoices=20)
     return count_each(orders=90, invoices=1), drill
 
 
 def taken_bucket(deployment, rng):
-    """A drill takes the bucket from production. The alert fires, and the advised command is typed before a loss."""
+    """A recovery drill takes over production's bucket. The alert fires, and the advised command runs before a loss."""
     with _with_bucket(deployment):
         histories = _lose_bucket_to_drill(deployment)
         _wait_for_advice(deployment)
@@ -122,7 +125,7 @@ def taken_bucket(deployment, rng):
 
 
 def taken_bucket_and_restart(deployment, rng):
-    """The same, but production restarts. It waits, and its backup keeps its own count."""
+    """Like `taken_bucket`, but production restarts. Its members wait, and its backup service keeps its own count."""
     with _with_bucket(deployment):
         histories = _lose_bucket_to_drill(deployment)
         counted_at = time.time()
@@ -136,7 +139,7 @@ def taken_bucket_and_restart(deployment, rng):
 
 
 def _move_away(deployment, **backup_variables):
-    """Stop the deployment, and count on in a second one, which never gets the last orders. Returns both histories."""
+    """Stop the deployment, and continue in a second one, which lacks the last orders. Returns both histories."""
     _count_and_upload(deployment, orders=10, invoices=10)
     deployment.stop_backup()
     first = count_each(orders=5)
@@ -145,7 +148,7 @@ def _move_away(deployment, **backup_variables):
 
 
 def way_back(deployment, rng):
-    """The count moves to a second cluster, and back to the first one, which still has its volumes."""
+    """The count fails over to a second cluster, and then back to the first one, which still has its volumes."""
     with _with_bucket(deployment):
         histories = _move_away(deployment)
         _deploy_again(deployment)
@@ -158,7 +161,7 @@ def way_back(deployment, rng):
 
 
 def way_back_from_other_stack(deployment, rng):
-    """The second deployment was another stack, and the first one has lost its snapshots' volume meanwhile."""
+    """Fail back from a deployment of another stack, after the first deployment has lost its snapshot volume."""
     with _with_bucket(deployment):
         histories = _move_away(deployment, OFFSITE_OWNER="ha-counter/new", OFFSITE_FORMER_OWNER="ha-counter/dev")
         shutil.rmtree(deployment.folder / "snapshots")
@@ -172,7 +175,10 @@ def way_back_from_other_stack(deployment, rng):
 
 
 def way_back_without_bucket(deployment, rng):
-    """The bucket does not answer, so the members start with their own data. When it is back, backup advises."""
+    """Fail back while the bucket is unreachable, so the members start with their own data.
+
+    When the bucket is reachable again, the backup service reports the other history.
+    """
     with _with_bucket(deployment) as garage:
         histories = _move_away(deployment)
         garage.stop()
@@ -186,7 +192,10 @@ def way_back_without_bucket(deployment, rng):
 
 
 def way_back_on_purpose(deployment, rng):
-    """`--count back` ends the wait, too. The other history stays dropped, even if the bucket has got nothing since."""
+    """A restore with `--count back` also lets the waiting members start, and discards the other history.
+
+    The other history stays discarded, even if nothing has been uploaded to the bucket since.
+    """
     with _with_bucket(deployment) as garage:
         _count_and_upload(deployment, orders=10, invoices=10)
         deployment.take_snapshot()
@@ -214,12 +223,15 @@ def _recover_with_wrong_prefix(deployment):
 
 
 def mistyped_prefix(deployment, rng):
-    """A recovery begins at 1, because its prefix is wrong. The prefix is corrected. Both histories have epoch 1."""
+    """A recovery starts counting at 1 because of a wrong bucket prefix, which is then corrected.
+
+    Both histories have epoch 1.
+    """
     with _with_bucket(deployment):
         histories = _recover_with_wrong_prefix(deployment)
         with closing(EtcdClient(ENDPOINTS[:3])) as etcd:
             etcd.transact(TxnRequest(success=[delete(keys.total_key("refunds"))]))
-        with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:  # this one survives, and remembers
+        with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:  # this replica keeps running
             first = increment(running.replica, name="tickets", key="a")
             deployment.restart_backup(OFFSITE_URL=f"s3://{BUCKET}")
             _wait_for_advice(deployment)
@@ -231,7 +243,7 @@ def mistyped_prefix(deployment, rng):
 
 
 def mistyped_prefix_and_restore(deployment, rng):
-    """The same, but a restore is tried before the typo is found. So the real count has the earlier epoch."""
+    """Like `mistyped_prefix`, but a restore runs before the typo is found, so the real count has the earlier epoch."""
     with _with_bucket(deployment):
         histories = _recover_with_wrong_prefix(deployment)
         _restore(deployment)
@@ -242,7 +254,7 @@ def mistyped_prefix_and_restore(deployment, rng):
 
 
 def rehearsal(deployment, rng):
-    """A rehearsal with production's own key continues the count, and writes nothing."""
+    """A rehearsal that uses production's access key continues the count, and writes nothing to the bucket."""
     with _with_bucket(deployment) as garage:
         _count_and_upload(deployment, orders=10)
         variables = deployment.backup_variables | {"OFFSITE_OWNER": "ha-counter/rehearsal", "OFFSITE_READ_ONLY": "true"}
@@ -250,13 +262,13 @@ def rehearsal(deployment, rng):
         assert values == {"orders": 15}
         cluster = f"-C{deployment.kubernetes.record.cluster_id:016x}-"
         assert [each for each in garage.client().list().collect() if cluster not in each["path"]] == []
-        deployment.restart_backup()  # so that it looks at the bucket now
+        deployment.restart_backup()  # so that the backup service checks the bucket now
         assert _count_and_upload(deployment, orders=1)[0] == {"orders": 11}
         assert deployment.bucket()["problem"] is None
 
 
 def promoted_rehearsal(deployment, rng):
-    """A rehearsal is left running while production counts on. Production is lost, and the rehearsal takes over."""
+    """A rehearsal runs while production keeps counting. Then production is lost, and the rehearsal takes over."""
     make_link()
     with running_garage(deployment.folder / "garage", SHARED_HOST) as garage:
         lose_all_data(deployment)
@@ -274,7 +286,10 @@ def promoted_rehearsal(deployment, rng):
 
 
 def empty_without_bucket(deployment, rng):
-    """All volumes are lost while the bucket is unreachable, but the record stays. The operator goes on without data."""
+    """All volumes are lost while the bucket is unreachable, but the record survives.
+
+    The operator runs `restore --empty`, and merges the bucket's history when the bucket is reachable again.
+    """
     with _with_bucket(deployment) as garage:
         real = _count_and_upload(deployment, orders=300)
         garage.stop()
@@ -293,7 +308,7 @@ def empty_without_bucket(deployment, rng):
 
 
 def stored_bucket(deployment, rng):
-    """A bucket that release ba430230 wrote, which is format 4, continues all counters and knows all keys."""
+    """A recovery from a bucket in format 4, written by release ba430230, restores all totals and idempotency keys."""
     unpack_format("4", deployment.folder)
     expected, objects = json.loads((deployment.folder / "told.json").read_text()), deployment.folder / "bucket"
     with running_garage(deployment.folder / "garage") as garage:

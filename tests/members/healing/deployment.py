@@ -1,5 +1,7 @@
-"""A deployment without Kubernetes, which a small class replaces. Members, backup and the controller are the real ones,
-and each member has a network of its own. Run it in separate namespaces (see `isolate`), so that it disturbs nothing:
+"""A deployment with real members, backup service and controller, in which a small fake replaces Kubernetes.
+
+Each member has its own network namespace. Run the deployment in separate Linux namespaces (see `isolate`), so that it
+does not affect the host:
 
     unshare --mount --net --pid --fork --kill-child --mount-proc python -m tests.members.healing.scenarios ...
 """
@@ -55,15 +57,16 @@ _INJECTED_PROXY = {
     **dict.fromkeys(("NO_PROXY", "no_proxy"), "localhost,127.0.0.1,.svc,.cluster.local,10.98.0.0/24"),
 }
 
-# The folder with etcd's programs, here as in containers.
+# The folder with the etcd binaries. It is the same path as in the containers.
 PROGRAMS = Path("/usr/local/bin")
 
 
 def isolate(programs: Path, folder: Path) -> None:
-    """Prepare this process's own mounts and network: the members' host names and networks, and etcd's programs."""
+    """Set up this process's mount and network namespaces: the members' host names and networks, and etcd's binaries."""
     _run("mount", "--make-rprivate", "/")
     _run("mount", "--bind", str(programs), str(PROGRAMS))
-    # Not on /run/netns itself: a local cluster that stops may remove that folder, and with it what is mounted there.
+    # Mount over /run rather than /run/netns, because a stopping local cluster may remove /run/netns, and with it any
+    # mount on that folder.
     _run("mount", "-t", "tmpfs", "tmpfs", "/run")
     Path("/run/netns").mkdir()
     hosts = folder / "hosts"
@@ -98,7 +101,7 @@ class Pod:
     is_on_lost_node: bool = False  # Kubernetes does not know whether the node will return
     is_terminating: bool = False
     ended_at: float = 0.0
-    crashes: int = 0  # how many times its process ended by itself
+    crashes: int = 0  # how many times the process exited on its own
 
     @property
     def data_dir(self):
@@ -107,15 +110,16 @@ class Pod:
 
     @property
     def is_held_back(self):
-        """Return whether the process ends again and again, so that Kubernetes delays its restart."""
+        """Return whether the pod is in a crash loop, so that Kubernetes delays its restart."""
         return self.process is None and self.crashes >= _FAILED_STARTS_LIMIT
 
 
 class FakeKubernetes:
-    """Plays the API server, the StatefulSet's controller and the kubelets. See `controller.kubernetes_api`.
+    """A fake of the API server, the StatefulSet controller and the kubelets. See `controller.kubernetes_api`.
 
-    `volume_size`: the bytes of each new volume, or 0 for no limit. `extra_environment`: additional variables for all
-    members' containers, from their next start on.
+    `volume_size`: the size of each new volume in bytes, or 0 for no limit.
+    `extra_environment`: additional environment variables for all members' containers, which apply from their next
+    start.
     """
 
     namespace = NAMESPACE
@@ -169,7 +173,7 @@ class FakeKubernetes:
                     if version == str(self.scale_version):
                         self.replicas, self.scale_version = replicas, self.scale_version + 1
 
-    # What Kubernetes does by itself
+    # The reconciliation that Kubernetes performs on its own
 
     def _reconcile(self):
         """Create and delete pods as needed, and keep all containers running."""
@@ -194,7 +198,7 @@ class FakeKubernetes:
             return
         if pod.process is not None and pod.process.poll() is not None:
             pod.process, pod.ended_at, pod.crashes = None, time.monotonic(), pod.crashes + 1
-        # A kubelet waits longer from the second crash in a row on. Here, this begins with the fourth.
+        # A real kubelet backs off from the second consecutive crash. This fake backs off from the fourth.
         delay = _CRASH_BACKOFF if pod.is_held_back else _RESTART_DELAY
         if pod.process is None and time.monotonic() - pod.ended_at > delay:
             pod.process = _start(pod, self.folder / f"etcd-{member}.log", self.extra_environment)
@@ -228,7 +232,7 @@ class FakeKubernetes:
                 self._remove_volume(member)
 
     def kill(self, member, before_restart=lambda _: None):
-        """Kill the process in a pod. Kubernetes starts it again after `before_restart` was called with the data dir."""
+        """Kill a pod's process, and call `before_restart` with the data dir before Kubernetes restarts the process."""
         with self.lock:
             pod = self.pods[member]
             _end(pod, kill=True)
@@ -253,14 +257,14 @@ class FakeKubernetes:
         self.delete_pod(member, kill=True)
 
     def copy_volume(self, member):
-        """Return a folder with a copy of a volume at one moment, like a disk's snapshot."""
+        """Return a folder with a point-in-time copy of a volume, like a disk snapshot."""
         folder = self._make_volume(member)
         with self.paused(member):
             _run("cp", "--archive", "--sparse=always", f"{self.volumes[member].folder}/.", str(folder))
         return folder
 
     def restore_volumes(self, copies, late=None):
-        """Replace pods and claims by new ones, with these folders by member. The node of member `late` is away."""
+        """Recreate pods and claims from `copies`, which maps members to folders. The node of member `late` is down."""
         with self.lock:
             for member, folder in copies.items():
                 _end(self.pods[member], kill=True)
@@ -284,15 +288,15 @@ class FakeKubernetes:
 
 
 def unpack_format(data_format, folder, only=""):
-    """Unpack what an earlier release stored into the folder. `only`: the beginning of the paths to unpack."""
+    """Unpack an earlier release's stored data into `folder`. If `only` is set, unpack only paths with that prefix."""
     with tarfile.open(_FORMATS / f"{data_format}.tar.xz") as archive:
-        # Python has filters from 3.11.4 on, and Debian 12 has 3.11.2.
+        # tarfile has extraction filters only since Python 3.11.4, and Debian 12 has 3.11.2.
         archive.extraction_filter = getattr(tarfile, "data_filter", None)
         archive.extractall(folder, [entry for entry in archive if entry.name.startswith(only)])
 
 
 class Deployment:
-    """Members, a controller and backup, which run as long as this process."""
+    """Members, a controller and a backup service, which run until this process exits."""
 
     def __init__(self, folder, data_format="", **backup_variables):
         """`data_format`: the number of an archive in `formats`, with volumes and the record of an earlier release."""
@@ -335,21 +339,21 @@ class Deployment:
         self.start_backup()
 
     def backup_status(self):
-        """Return what backup tells the replicas, or None if it does not answer."""
+        """Return the status that the backup service reports to replicas, or None if it does not answer."""
         with suppress(WebError):
             return json.loads(call(BACKUP_METRICS_URL.replace("metrics", "status"), 5.0))
         return None
 
     def bucket(self):
-        """Return what backup says about its bucket, or {} if it does not answer."""
+        """Return the bucket's status as the backup service reports it, or {} if the service does not answer."""
         return (self.backup_status() or {}).get("offsite", {})
 
     def take_snapshot(self):
-        """Have backup take a snapshot, as a leader does before Kubernetes stops it."""
+        """Request a snapshot from the backup service, as a leader does before Kubernetes stops it."""
         call(f"{BACKUP_URL}/snapshots", 60.0, None, b"")
 
     def unpack_snapshots(self):
-        """Restore backup's volume as the earlier release left it."""
+        """Reset the snapshot volume to the state in which the earlier release left it."""
         shutil.rmtree(self.folder / "snapshots")
         unpack_format(self._data_format, self.folder, only="./snapshots")
 
@@ -367,7 +371,7 @@ class Deployment:
         self._controller.join()
 
     def has_saved(self, moment):
-        """Return whether backup has all increments up to a moment, which is given as by `time.time`."""
+        """Return whether the backup service has saved all increments up to `moment`, a `time.time` timestamp."""
         with suppress(WebError):
             overview = json.loads(call(f"{BACKUP_URL}/snapshots", 5.0))
             complete_at = overview["log"]["complete_at"]
@@ -399,7 +403,7 @@ def _end(pod: Pod, *, kill: bool) -> None:
     process = pod.process
     if process is None:
         return
-    # The first process in the pod's own PID namespace: the others end with it.
+    # `child` is PID 1 in the pod's PID namespace, so all other processes in the pod end when it exits.
     child = _child_of(process.pid)
     if child is not None and not kill:
         os.kill(child, signal.SIGTERM)

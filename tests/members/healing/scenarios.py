@@ -1,6 +1,6 @@
-"""Failures that heal by themselves, with the real members, backup and controller.
+"""Self-healing scenarios, with real members, backup service and controller.
 
-A scenario prints how long each recovery took. The exit code is 0 if everything went as it must.
+A scenario prints how long each recovery took. The exit code is 0 if the scenario passed.
 """
 
 import argparse
@@ -84,7 +84,7 @@ def volumes_lost_one_by_one(deployment, rng):
 
 
 def volumes_lost_without_backup(deployment, rng):
-    """All volumes are lost while backup does not run. The controller waits for backup, and then restores the data."""
+    """All volumes are lost while the backup service is down. The controller waits for it, then restores the data."""
     with counting() as clients:
         wait_until_saved(deployment, clients)
         deployment.stop_backup()
@@ -97,7 +97,7 @@ def volumes_lost_without_backup(deployment, rng):
 
 
 def volumes_and_record_lost(deployment, rng):
-    """All volumes and the record are lost. This looks like a first start, but backup still has the data."""
+    """All volumes and the record are lost. This looks like a first start, but the backup service still has the data."""
     with counting() as clients:
         wait_until_saved(deployment, clients)
         deployment.stop_controller()
@@ -120,20 +120,20 @@ def lost_deployment(deployment, rng):
 
 
 def restored_volumes(deployment, rng):
-    """All volumes are restored from copies, and the member with the newest one is late. The count continues there."""
-    deployment.stop_backup()  # so that its data are the oldest
+    """All volumes are restored from copies. The count continues from the newest copy, although its member is late."""
+    deployment.stop_backup()  # so that the backup service's data are older than the copies
     copies, last = _copy_volumes(deployment, rng)
     *_, newest = copies
     deployment.kubernetes.restore_volumes(copies, late=newest)
     deployment.start_backup()
     wait_until(lambda: "the next epoch waits" in deployment.controller_message(), "the controller waits")
-    time.sleep(6)  # long enough for the others to be a quorum, if they could start
+    time.sleep(6)  # long enough for the other two members to form a quorum, if they were allowed to start
     deployment.kubernetes.return_node(newest)
     _assert_continues(deployment, 30, last)
 
 
 def restored_volumes_and_backup(deployment, rng):
-    """All volumes are restored from copies, and backup has newer data. The count continues from these."""
+    """All volumes are restored from copies. The backup service has newer data, so the count continues from there."""
     copies, last = _copy_volumes(deployment, rng)
     counted_at = time.time()
     wait_until(lambda: deployment.has_saved(counted_at), "backup has what was counted")
@@ -142,7 +142,10 @@ def restored_volumes_and_backup(deployment, rng):
 
 
 def restored_volumes_without_controller(deployment, rng):
-    """Members start on copies by themselves, and a replica counts on them. The controller ends that count epoch."""
+    """While the controller is down, members start from restored copies, and a replica counts on that old data.
+
+    When the controller is back, it begins a new count epoch.
+    """
     deployment.stop_backup()
     copies, last = _copy_volumes(deployment, rng)
     deployment.stop_controller()
@@ -157,7 +160,10 @@ def restored_volumes_without_controller(deployment, rng):
 
 
 def _copy_volumes(deployment, rng):
-    """Copy a volume at the totals 10, 20 and 30, and count to 60. Returns the copies by member, and the last answer."""
+    """Copy one volume each at the totals 10, 20 and 30, then count to 60.
+
+    Returns the copies by member, and the last answer.
+    """
     wait_until(lambda: len(deployment.kubernetes.record.claim_uids) == 3, "the record has all claims")
     copies = {}
     for member in rng.sample(range(3), 3):
@@ -167,7 +173,7 @@ def _copy_volumes(deployment, rng):
 
 
 def _assert_continues(deployment, total, last):
-    """Check that the count continues from a total, in a later count epoch than an answer's, on healthy members."""
+    """Check that counting continues from `total`, in a later count epoch than `last`, and that members are healthy."""
     first = count(1)
     assert first.value == total + 1, first
     assert first.count_epoch > last.count_epoch
@@ -195,7 +201,7 @@ def changed_size(deployment, rng):
 
 
 def lost_node(deployment, rng):
-    """A node is permanently lost, and a manual request says so. Then another one is lost, together with a volume."""
+    """A node is lost, and a manual request replaces its member. Then a second node and a volume are lost together."""
     with counting() as clients:
         first = rng.randrange(3)
         deployment.kubernetes.lose_node(first)
@@ -215,7 +221,7 @@ def lost_node(deployment, rng):
 
 
 def late_member(deployment, rng):
-    """A node is away while the two other volumes are lost. When it returns, its data are too old to be used."""
+    """A node is down while the other two members lose their volumes. When it returns, its data are too old to use."""
     kubernetes = deployment.kubernetes
     late, *others = rng.sample(range(3), 3)
     with counting() as clients:
@@ -318,7 +324,7 @@ def _fill(volume):
 
 
 def full_database(deployment, rng):
-    """Another program's keys fill the database. When they are deleted, counting continues by itself."""
+    """Another program's etcd keys fill the database. When they are deleted, counting resumes automatically."""
     deployment.kubernetes.extra_environment["QUOTA"] = str(48 << 20)
     for member in range(3):
         deployment.kubernetes.delete_pod(member)
@@ -349,12 +355,12 @@ def _has_room(etcd):
 
 
 def format_1(deployment, rng):
-    """Data of release a619eb9 still work. Members start on them, and can also restore them from backup's volume."""
+    """Data from release a619eb9 still work: members start from them, and can restore them from the snapshot volume."""
     _open_previous_format(deployment)
 
 
 def format_2(deployment, rng):
-    """Data of release 792772a work in the same way."""
+    """Like `format_1`, but with data from release 792772a."""
     _open_previous_format(deployment)
 
 
@@ -365,7 +371,7 @@ def _open_previous_format(deployment):
     with running_replicas(ENDPOINTS, count=1, timeout=60) as [running]:
         assert {key: increment(running.replica, key=key).value for key in expected["keys"]} == expected["keys"]
         assert increment(running.replica).value == expected["count"] + 1
-    # Now lose everything except backup's volume, in its original state.
+    # Now lose everything except the snapshot volume, which is reset to its original state.
     deployment.stop_controller()
     deployment.stop_backup()
     deployment.unpack_snapshots()
@@ -382,7 +388,7 @@ def _open_previous_format(deployment):
 
 
 def changed_etcd_version(deployment, rng):
-    """An update of etcd is undone member by member, and made again. Each version restores the other one's snapshot."""
+    """etcd is rolled back member by member, and then upgraded again. Each version restores the other's snapshot."""
     _wait_for_data_of(PREVIOUS_ETCD)
     with counting() as clients:
         for programs in (etcd_programs.build(PREVIOUS_ETCD_MODULE), PROGRAMS):
@@ -401,7 +407,7 @@ def changed_etcd_version(deployment, rng):
 
 
 def undone_update(deployment, rng):
-    """An update is undone before the previous version of etcd can read the data again."""
+    """An etcd upgrade is rolled back while the data are still in a format that the previous version can't read."""
     with counting() as clients:
         with patch("etcd.member.MemberClient.begin_downgrade"), MemberClient(ENDPOINTS[0]) as etcd:
             etcd.end_downgrade()
@@ -416,7 +422,10 @@ def undone_update(deployment, rng):
 
 
 def undone_update_without_member(deployment, rng):
-    """The same while a node is away, so without a quorum. The controller names the needed version. Nothing is lost."""
+    """Like `undone_update`, but a node is down, so etcd loses its quorum.
+
+    The controller reports which etcd version is needed, and no data are lost.
+    """
     away, undone, _ = rng.sample(range(3), 3)
     member_ids = [member_id_of(member) for member in range(3)]
     with counting() as clients:
@@ -450,7 +459,7 @@ def _use_programs(deployment, programs):
 
 
 def _wait_for_data_of(version):
-    """Wait until this is the oldest version of etcd that can read all members' data."""
+    """Wait until every member reports `version` as the oldest etcd version that can read its data."""
     started_at = time.monotonic()
 
     def has_version():
@@ -491,7 +500,7 @@ SCENARIOS = {
 
 
 def main():
-    """Run a scenario. Returns 0 if everything went as it must."""
+    """Run a scenario. Returns 0 if it passed."""
     parser = argparse.ArgumentParser(prog="tests.members.healing.scenarios", description=__doc__)
     parser.add_argument("programs", type=Path, help="the folder with etcd's programs")
     parser.add_argument("scenario", choices=SCENARIOS)

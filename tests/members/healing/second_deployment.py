@@ -17,7 +17,7 @@ _NETWORK = "second"
 
 
 def make_link():
-    """Make the network of the second deployment, from which it reaches SHARED_HOST."""
+    """Create the second deployment's network namespace, with a link to SHARED_HOST."""
     for command in (
         f"netns add {_NETWORK}",
         f"link add shared type veth peer name shared netns {_NETWORK}",
@@ -31,10 +31,10 @@ def make_link():
 
 @contextmanager
 def second_deployment(backup_variables):
-    """Run a deployment with these variables during the block. This works once.
+    """Run a deployment with these backup service variables during the block. A scenario can call this only once.
 
-    Yields a function that increments each counter as often as its arguments say, and waits for the upload. It returns
-    the last value of each counter, and the count epoch.
+    Yields a function that increments counters, and waits for the upload. Its keyword arguments give the number of
+    increments for each counter. It returns each counter's last value, and the count epoch.
     """
     isolated = ["nsenter", f"--net=/run/netns/{_NETWORK}", "unshare", "--mount", "--pid", "--fork", "--kill-child"]
     command = [*isolated, "--mount-proc", sys.executable, "-m", __name__, json.dumps(backup_variables)]
@@ -49,7 +49,7 @@ def second_deployment(backup_variables):
 
 
 def count_elsewhere(backup_variables, **increments):
-    """Count once in a `second_deployment`, and destroy it again."""
+    """Start a `second_deployment`, make these increments in it, and destroy it."""
     with second_deployment(backup_variables) as count_and_upload:
         return count_and_upload(**increments)
 
@@ -62,7 +62,7 @@ def main():
     for line in sys.stdin:
         result = count_each(**json.loads(line))
         if "OFFSITE_READ_ONLY" in backup_variables:
-            deployment.take_snapshot()  # a backup that writes has had several passes by then, and has begun to upload
+            deployment.take_snapshot()  # takes long enough that a writable backup service would have uploaded
             assert (deployment.bucket()["read_only"], deployment.bucket()["problem"]) == (True, None)
         else:
             wait_until_uploaded(deployment)

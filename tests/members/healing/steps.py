@@ -25,7 +25,7 @@ from tests.members.load import Answer, Load, RunningReplica, all_keys, increment
 
 ENDPOINTS = [Endpoint(f"etcd{member}", 2379) for member in range(5)]
 
-# Seconds for which clients wait. This is long, so that increments fail only because of the members, and not because the
+# Client timeout, in seconds. It is long, so that increments fail only because of the members, and not because the
 # machine is slow.
 _CLIENT_TIMEOUT = 15.0
 
@@ -59,7 +59,10 @@ class CountingClients:
 
 @contextmanager
 def counting() -> Iterator[CountingClients]:
-    """Run three replicas and their clients during the block, and check all values at the end. Some clients use keys."""
+    """Run three replicas and their clients during the block, then check all values.
+
+    Some of the clients use idempotency keys.
+    """
     with (
         running_replicas(ENDPOINTS, timeout=_CLIENT_TIMEOUT) as running,
         closing(Load(running, clients=2, keyed_clients=1)) as load,
@@ -72,13 +75,16 @@ def counting() -> Iterator[CountingClients]:
 
 
 def count(times: int) -> Answer:
-    """Have a new replica count, and stop it, so that no replica remembers the count. Returns the last answer."""
+    """Increment on a new replica, then stop it so that no replica remembers the count. Returns the last answer."""
     with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:
         return [increment(running.replica) for _ in range(times)][-1]
 
 
 def count_each(**increments: int) -> tuple[dict[str, int], int]:
-    """Increment each counter so many times, as `count` does. Returns their last values, and the count epoch."""
+    """Like `count`, but increment each named counter the given number of times.
+
+    Returns each counter's last value, and the count epoch.
+    """
     with running_replicas(ENDPOINTS, count=1, timeout=2 * TIMEOUT) as [running]:
         answers = [increment(running.replica, name=name) for name, times in increments.items() for _ in range(times)]
     return {answer.counter: answer.value for answer in answers}, answers[-1].count_epoch
@@ -90,7 +96,7 @@ def lose_volumes(deployment: Deployment, *members: int) -> None:
 
 
 def lose_all_data(deployment: Deployment) -> None:
-    """Stop the controller and backup, and lose the record and all volumes."""
+    """Stop the controller and the backup service, and delete the record and all volumes."""
     deployment.stop_controller()
     deployment.stop_backup()
     shutil.rmtree(deployment.folder / "snapshots")
@@ -99,7 +105,7 @@ def lose_all_data(deployment: Deployment) -> None:
 
 
 def copy_volume(deployment: Deployment, number: int) -> Path:
-    """Return a copy of a member's volume with all increments so far, which reach the database with a delay."""
+    """Return a copy of a member's volume with all increments so far. Retries, because etcd writes with a delay."""
     [revision] = [pair.mod_revision for pair in all_keys(ENDPOINTS) if pair.key == keys.total_key("")]
     copies = []
 
@@ -112,7 +118,7 @@ def copy_volume(deployment: Deployment, number: int) -> Path:
 
 
 def wait_until_saved(deployment: Deployment, clients: CountingClients) -> None:
-    """Wait until there are new increments, and backup has them."""
+    """Wait until there are new increments, and the backup service has saved them."""
     clients.wait_for_progress("it counts")
     now = time.time()
     wait_until(lambda: deployment.has_saved(now), "backup has what was counted")
@@ -130,7 +136,7 @@ def wait_until_uploaded(deployment: Deployment) -> None:
 
 
 def wait_until_restored(deployment: Deployment, clients: CountingClients, description: str) -> None:
-    """Wait until a new epoch has begun and counts, and print how long that took."""
+    """Wait until a new epoch has begun and increments succeed again, and print how long that took."""
     started_at = time.monotonic()
     epoch = epoch_of(deployment)
     wait_until(lambda: epoch_of(deployment) > epoch, f"{description}: another epoch begins")

@@ -1,6 +1,7 @@
-"""A deployment without Kubernetes heals by itself. Members, backup and the controller are the real ones.
+"""Self-healing of a deployment with real members, backup service and controller, but without Kubernetes.
 
-Each scenario runs in a process with networks of its own, which end with it (see `scenarios`).
+Each scenario runs in a separate process with its own network namespaces, which disappear when the process exits (see
+`scenarios`).
 """
 
 import os
@@ -45,7 +46,7 @@ def test_deployment_heals_by_itself(scenario, programs):
     if SCENARIOS[scenario] in BUCKET_SCENARIOS:
         garage.install()
     command = [*_ISOLATED, sys.executable, "-m", "tests.members.healing.scenarios", str(programs), scenario]
-    # Not in `tmp_path`: the path of a socket in it would be too long.
+    # Don't use `tmp_path`, because the path of a Unix socket in that folder would be too long.
     with TemporaryDirectory() as folder:
         environment = {**os.environ, "TMPDIR": folder}
         result = subprocess.run(command, env=environment, timeout=_TIMEOUT, check=False)
