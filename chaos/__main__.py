@@ -1,12 +1,12 @@
 """Inject one fault after another while fifty clients increment, and check the values that they received.
 
-It runs on a local cluster with three zones, which it creates and destroys. Members of etcd and replicas crash, hang and
-are restarted, nodes and zones are cut off, volumes are lost, data are damaged, and members are added and removed. In
-the end, the whole deployment is lost, and continues from a bucket.
+The command creates a local cluster with three zones, and destroys it afterwards. etcd members and replicas crash, hang
+and are restarted, nodes and zones are disconnected, volumes are lost, data are corrupted, and members are added and
+removed. Finally, the whole deployment is lost, and is recovered from a bucket.
 
-After each fault it prints how long it took until all was healthy again, the longest time without a value, the number of
-failed requests, and how many seconds of returned values were lost. The goals are in parentheses. It fails if a goal is
-missed, or if the count is not exact. All faults take 30 minutes.
+After each fault, the command prints the time until the system was healthy again, the longest time without a successful
+increment, the number of failed requests, and how many seconds of increments were lost. The goals are in parentheses.
+The command fails if a goal is missed, or if the count is not exact. Running all faults takes 30 minutes.
 """
 
 import argparse
@@ -51,7 +51,7 @@ def main() -> int:
     parser.add_argument(
         "--name",
         default=f"{datetime.now():%Y-%m-%d-%H%M}",
-        help="name of the picture in chaos/results; `report` is the committed one (default: date and time)",
+        help="name of the chart in chaos/results; `report` is the committed one (default: date and time)",
     )
     return parser.run(_run)
 
@@ -60,7 +60,7 @@ def _run(arguments: argparse.Namespace) -> None:
     known = {fault.name: fault for fault in FAULTS}
     names = arguments.faults.split(",")
     if unknown := set(names) - known.keys():
-        raise CommandError(f"--faults: no fault {', '.join(map(repr, unknown))}; choose from {', '.join(known)}")
+        raise CommandError(f"--faults: unknown fault {', '.join(map(repr, unknown))}; choose from {', '.join(known)}")
     episodes: list[Episode] = []
     with temporary_system("ha-counter-chaos", arguments.nodes) as deployed, ExitStack() as bucket:
         system = deployed
@@ -78,11 +78,11 @@ def _run(arguments: argparse.Namespace) -> None:
     file = RESULTS / f"{arguments.name}.png"
     file.parent.mkdir(exist_ok=True)
     picture.draw(episodes, file)
-    print(f"\n{sum(len(answered(episode.answers)) for episode in episodes):,} increments; their picture: {file}")
+    print(f"\n{sum(len(answered(episode.answers)) for episode in episodes):,} increments; chart: {file}")
     if failed := [
         one.fault.name for one in episodes if one.problems or any(each.is_goal_missed for each in one.measurements)
     ]:
-        raise CommandError(f"not exact, or a goal was missed: {', '.join(failed)}")
+        raise CommandError(f"the count is not exact, or a goal was missed: {', '.join(failed)}")
 
 
 if __name__ == "__main__":

@@ -86,7 +86,7 @@ def _increment_with_key(client: "_Client", key: str, answers: list[Answer]) -> N
         time.sleep(_BACKOFF)
         if status == http.client.PRECONDITION_FAILED:
             return
-    raise CommandError(f"the key {key} got no value within {TIMEOUT:.0f} s")
+    raise CommandError(f"no value for the idempotency key {key} within {TIMEOUT:.0f} s")
 
 
 class _Client:

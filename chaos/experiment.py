@@ -104,7 +104,7 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
     ]
     has_new_epoch = len({answer.count_epoch for answer in answered(answers)}) > 1
     if has_new_epoch and not fault.max_lost:
-        problems.append("another count epoch began")
+        problems.append("a new count epoch began unexpectedly")
     if fault.needs_bucket and not has_new_epoch:
         problems.append("no new count epoch began")
     lost_at = [answer.ended_at for answer in verdict.lost]
@@ -124,7 +124,7 @@ def _repeated_invoices(invoices: list[Answer], before: int) -> list[str]:
     """
     uses = Counter(answer.value for answer in answered(invoices))
     repeated = sorted(value for value, times in uses.items() if times > 1 or value <= before)
-    return [f"{INVOICES}: {len(repeated)} numbers were returned again, first {repeated[0]}"] if repeated else []
+    return [f"{INVOICES}: {len(repeated)} duplicate numbers, starting with {repeated[0]}"] if repeated else []
 
 
 def _differences(system: System) -> list[str]:

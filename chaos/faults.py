@@ -134,7 +134,7 @@ def _cut_off(system: System, nodes: Sequence[Node], seconds: float) -> None:
             links.callback(run, ["ip", "link", "set", node.veth, "up"])
         time.sleep(seconds)
         renewals_while_cut = last_renewals()
-    wait_for("all nodes heard of again", lambda: renewals_while_cut.isdisjoint(last_renewals()))
+    wait_for("all nodes renew their leases again", lambda: renewals_while_cut.isdisjoint(last_renewals()))
 
 
 def lose_volumes(system: System, members: list[Pod], others: Sequence[Pod] = ()) -> None:

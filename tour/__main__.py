@@ -1,7 +1,7 @@
-"""Show in a minute that no increment is lost, even if etcd's leader, a volume and all replicas are.
+"""Show in one minute that no increment is lost when etcd's leader and a volume are deleted and all replicas restart.
 
-The tour types its commands where `make up` has deployed the counter, and waits for a key before each scene. If the
-counter requires a token, the tour takes it from the environment variable COUNTER_TOKEN.
+The tour runs its commands against the counter that `make up` deployed, and waits for Enter before each scene. If the
+counter requires a token, the tour reads it from the environment variable COUNTER_TOKEN.
 """
 
 import argparse
@@ -41,8 +41,8 @@ CLIENTS = 4
 def main() -> int:
     parser = Parser(prog="python -m tour", description=__doc__)
     add_arguments(parser)
-    parser.add_argument("--yes", action="store_true", help="don't ask, and don't wait for a key")
-    parser.add_argument("--record", type=Path, metavar="FILE", help="save a picture of the tour as SVG")
+    parser.add_argument("--yes", action="store_true", help="skip the confirmation prompt and the pauses")
+    parser.add_argument("--record", type=Path, metavar="FILE", help="save the tour's output as an SVG image")
     return parser.run(_run)
 
 

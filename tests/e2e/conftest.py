@@ -71,7 +71,7 @@ def host_before():
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            pytest.exit("another run of these tests is under way on this machine; wait for its end", 1)
+            pytest.exit("another run of these tests is in progress on this machine; wait until it ends", 1)
         make("destroy", CLUSTER, YES="1")  # clean up after an aborted run
         run([str(CHECKOUT / ".venv/bin/python"), "-m", "local", "build"])
         browser.install()
@@ -119,5 +119,5 @@ def healthy_system(system, request):
     try:
         system.wait_until_healthy()
     except CommandError:
-        request.session.shouldfail = "the system is not whole"
+        request.session.shouldfail = "the system is not healthy"
         raise
