@@ -1,3 +1,3 @@
-"""The command `ha-counter`, which operates a deployment with nothing but a kubeconfig. `make` calls the same code."""
+"""The `ha-counter` command, which operates a deployment and needs only a kubeconfig. `make` calls the same code."""
 
-import tools  # noqa: F401 - imported first, because it prepares every command
+import tools  # noqa: F401 - imported first, because it installs the exception hook that handles Ctrl-C

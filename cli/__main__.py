@@ -1,4 +1,4 @@
-"""The command line of `ha-counter`. Each command imports its code itself, so that `--help` answers at once."""
+"""The `ha-counter` command line. Each command imports its implementation lazily, so that `--help` is fast."""
 
 import sys
 from collections.abc import Callable
@@ -39,7 +39,11 @@ _member = click.argument("member", metavar="N", type=_member_number)
 
 
 def _note_flag(context: click.Context, option: click.Parameter, value: str | None) -> None:
-    """Keep a flag's value. Refuse what an unset shell variable leaves, because the command would act on the default."""
+    """Store a flag's value in the click context.
+
+    Reject an empty value, which usually comes from an unset shell variable. Otherwise, the command would act on the
+    default cluster or namespace.
+    """
     if value is not None:
         if not value.strip():
             raise click.BadParameter("it is empty: give it a value, or leave it out")
@@ -47,7 +51,7 @@ def _note_flag(context: click.Context, option: click.Parameter, value: str | Non
 
 
 def _kubectl_flags(command: _Command) -> _Command:
-    """Add kubectl's flags. They may come before and after the command's name, and the later ones count."""
+    """Add kubectl's flags. They are accepted before and after the subcommand. If a flag is in both, the last wins."""
     for names, metavar, default in (
         (("--namespace", "-n"), "NAME", "the context's if it has a deployment, or else the only deployment's"),
         (("--context",), "NAME", "the current context"),
@@ -61,10 +65,13 @@ def _kubectl_flags(command: _Command) -> _Command:
 
 
 def _with_deployment(*, changes: bool = False) -> Callable[[Callable[..., int | None]], Callable[..., None]]:
-    """Pass a command the deployment that kubectl's flags choose. If it `changes` something, first say where."""
+    """Return a decorator that passes a command the deployment that kubectl's flags select.
+
+    Set `changes` for a command that modifies the deployment. The namespace and context are then printed first.
+    """
 
     def decorate(command: Callable[..., int | None]) -> Callable[..., None]:
-        def run(**arguments: Any) -> int | None:  # noqa: ANN401 - the command's
+        def run(**arguments: Any) -> int | None:  # noqa: ANN401 - each command has its own arguments
             from cli.deployment import find_deployment
 
             flags = click.get_current_context().meta
@@ -79,11 +86,14 @@ def _with_deployment(*, changes: bool = False) -> Callable[[Callable[..., int | 
 
 
 class _Interrupted(BaseException):
-    """Ctrl-C, under a name that click does not catch."""
+    """A stand-in for KeyboardInterrupt, which click would catch and turn into exit code 1."""
 
 
 class _Group(click.Group):
-    """Lets Ctrl-C end the program by its signal. After click's exit code 1, a shell would go on with its loop."""
+    """A command group that lets Ctrl-C terminate the process with SIGINT.
+
+    By default, click exits with 1 instead, and a shell loop that runs the command would then continue.
+    """
 
     def invoke(self, ctx: click.Context) -> Any:  # noqa: ANN401 - as in click
         try:

@@ -10,7 +10,7 @@ from tools.confirmation import confirm
 
 
 def print_counters(deployment: Deployment, prefix: str, output_format: str) -> None:
-    """Print the counters whose names begin with the prefix. An invalid total is None, or "invalid" in a table."""
+    """Print the counters whose names begin with the prefix. An invalid total is null in JSON, otherwise "invalid"."""
     totals = read_stored(deployment.kube, deployment.namespace, prefix)
     if output_format == "json":
         print(json.dumps({"counters": [{"name": name, "value": total} for name, total in totals.by_name.items()]}))
@@ -36,7 +36,7 @@ def delete(deployment: Deployment, name: str, yes: bool) -> None:
         "If it is incremented again, it begins at 1, and repeats its numbers.",
         yes,
     )
-    # Clients may have counted while the user read the question.
+    # Report the total at the time of deletion, because clients may have incremented it during the confirmation prompt.
     deleted = Totals(totals_in(etcdctl(kube, namespace, "del", "--prev-kv", key_of(name)), "prev_kvs"))
     total = f"its total was {format_total(deleted.of(name))}"
     if not deleted.by_name:

@@ -1,4 +1,4 @@
-"""The deployment that a command acts on, as kubectl's flags choose it."""
+"""The deployment that a command acts on, selected by the same flags that kubectl uses."""
 
 import shlex
 from contextlib import suppress
@@ -16,7 +16,7 @@ from tools.kube.kube import Kube
 
 @dataclass(frozen=True)
 class Deployment:
-    """A deployment. `kubeconfig` is "" for the files that kubectl would use."""
+    """A deployment of the counter. An empty `kubeconfig` stands for kubectl's default kubeconfig files."""
 
     kube: Kube
     namespace: str
@@ -27,7 +27,7 @@ class Deployment:
         return f"namespace {self.namespace} of {self.kube.context}"
 
     def command(self, *words: str) -> str:
-        """Return a `ha-counter` command for this deployment, for people to type."""
+        """Return a `ha-counter` command for this deployment, to suggest to the user."""
         return f"{shlex.join(['ha-counter', *words])} {self.flags}"
 
     @property
@@ -36,15 +36,18 @@ class Deployment:
         return shlex.join([*chain(*self._cluster_flags().items()), "--namespace", self.namespace])
 
     def kubectl_command(self, *words: str) -> str:
-        """Return a `kubectl` command for this cluster, for people to type."""
+        """Return a `kubectl` command for this cluster, to suggest to the user."""
         return shlex.join(["kubectl", *chain(*self._cluster_flags().items()), *words])
 
     def complete_commands(self, message: str) -> str:
-        """Make the commands in a message act on this deployment. Pods don't know how this machine reaches them."""
+        """Add this deployment's flags to the commands that a pod's message suggests.
+
+        The pod can't add all of them itself, because it does not know the user's kubeconfig and context.
+        """
         return add_flags(message, {**self._cluster_flags(), "--namespace": self.namespace})
 
     def _cluster_flags(self) -> dict[str, str]:
-        # A kubeconfig's content has credentials.
+        # `kubeconfig` may be the content instead of a path. Never print the content, because it holds credentials.
         file = str(Path(self.kubeconfig).expanduser()) if self.kubeconfig and not is_content(self.kubeconfig) else ""
         flags = {"--kubeconfig": file, "--context": self.kube.context.name}
         return {flag: value for flag, value in flags.items() if value}
@@ -53,14 +56,14 @@ class Deployment:
 def find_deployment(kubeconfig: str, context: str, namespace: str) -> Deployment:
     """Return the deployment in this namespace. Raises CommandError if there is none.
 
-    Without a namespace, return the one in the context's namespace, or else the cluster's only one.
+    If `namespace` is empty, return the deployment in the context's namespace, or else the cluster's only deployment.
     """
     kube = Kube(context, kubeconfig)
-    kube.kinds("v1")  # so that a refused login does not pass for a missing right below
+    kube.kinds("v1")  # fail here on rejected credentials, which the code below would mistake for a missing permission
     if namespace and kube.get(members_config(namespace)):
         return Deployment(kube, namespace, kubeconfig)
     default = "" if namespace else kube.context.namespace
-    with suppress(RefusedError):  # the user may have no rights in the context's namespace
+    with suppress(RefusedError):  # the user may lack permissions in the context's namespace
         if default and kube.get(members_config(default)):
             return Deployment(kube, default, kubeconfig)
     missing = f"no counter is deployed in {f'namespace {namespace} of ' if namespace else ''}{kube.context}"

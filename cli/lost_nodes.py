@@ -1,7 +1,8 @@
-"""Pods whose volumes a lost node keeps, so that Kubernetes can't start them on another node.
+"""Pods that Kubernetes can't start on another node, because their volumes are still attached to a lost node.
 
-Kubernetes can't know whether a node that does not answer still writes to its volumes. Only a person can, and says so
-with a taint: https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown
+Kubernetes can't know whether an unreachable node still writes to its volumes. An operator has to confirm that the node
+is down, by tainting it:
+https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown
 """
 
 from collections import defaultdict
@@ -20,8 +21,8 @@ OUT_OF_SERVICE = "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
 
 
 def problems(deployment: Deployment) -> list[str]:
-    """Return sentences about the volumes that lost nodes keep, with what people can do."""
-    with suppress(CommandError):  # the user may not read nodes or volumes, which belong to no namespace
+    """Return messages about the volumes that are still attached to lost nodes, with advice for the operator."""
+    with suppress(CommandError):  # the user may lack permission to read nodes or volumes, which are cluster-scoped
         return [*_problems(deployment)]
     return []
 
@@ -29,7 +30,7 @@ def problems(deployment: Deployment) -> list[str]:
 def _problems(deployment: Deployment) -> Iterator[str]:
     nodes = deployment.kube.list("v1", "Node")
     lost_nodes = {node["metadata"]["name"] for node in nodes if not is_ready(node)}
-    movable_pods = defaultdict(list)  # by their node
+    movable_pods = defaultdict(list)  # pod names, by the name of their lost node
     for namespace in (deployment.namespace, f"{deployment.namespace}-nfs") if lost_nodes else ():
         for pod in deployment.kube.list("v1", "Pod", namespace, PART_OF_SELECTOR):
             name, node = pod["metadata"]["name"], pod["spec"].get("nodeName")
@@ -49,7 +50,7 @@ def _problems(deployment: Deployment) -> Iterator[str]:
 
 
 def _nodes_for_volumes(kube: Kube, pod: Object, nodes: Sequence[Node]) -> Iterator[list[Node]]:
-    """Yield the nodes that could take over each of the pod's volumes that only one node at a time can use."""
+    """For each of the pod's volumes that attach to only one node at a time, yield the nodes that could take it over."""
     spec = pod["spec"]
     available = NodeFilter(spec.get("nodeSelector", {}), spec.get("tolerations", [])).available(nodes)
     for each in spec.get("volumes", []):

@@ -1,6 +1,6 @@
-"""`move-member`: move a healthy member to the zone and node that the scheduler prefers, while clients count.
+"""`move-member`: move a healthy member to the zone and node that the scheduler prefers, without downtime.
 
-A volume can't move, so it is deleted. The member then comes back like any other that has lost its volume.
+The member's volume can't be moved, so it is deleted. The member then rejoins like any member that has lost its volume.
 """
 
 from cli.deployed import cluster_record
@@ -20,7 +20,7 @@ from tools.waiting import wait_for
 def move(deployment: Deployment, member: int, yes: bool) -> None:
     """Move the member, and wait until all members vote again.
 
-    Raises CommandError if the move is not safe now, if a wait fails, or if the member lands in no better place.
+    Raises CommandError if the move is not safe now, if a step times out, or if the new placement is no better.
     """
     kube, namespace = deployment.kube, deployment.namespace
     cluster_record.require_member(kube, namespace, member)
@@ -43,7 +43,7 @@ def move(deployment: Deployment, member: int, yes: bool) -> None:
 
 
 def _require_safe_move(deployment: Deployment, member: int) -> None:
-    """Raise CommandError unless the others can do without the member, and the scheduler can place it well."""
+    """Raise CommandError unless the other members keep a quorum, and the scheduler has a suitable node for this one."""
     if reason := _blocking_reason(deployment, member):
         raise CommandError(f"etcd-{member} was not moved: {reason}")
 
@@ -58,7 +58,7 @@ def _blocking_reason(deployment: Deployment, member: int) -> str:
     status = cluster_record.controller_status(deployment)
     if status["row"] != Rule.ALL_WELL:
         return f"all members must be healthy, but the controller says: {status['says']}"
-    # The controller does not mind an update, nor a member that is about to stop.
+    # Check the pods too, because the controller also reports that all is well during an update or while a member stops.
     members = kube.get(stateful_set(namespace))
     if not (members and rollouts.is_rolled_out(members)) or len(current.member_nodes) < current.size:
         return "all members must be ready, but one is starting, stopping or waiting for an update. Try again later"
@@ -74,12 +74,12 @@ def _blocking_reason(deployment: Deployment, member: int) -> str:
 
 
 def _delete_and_wait_for_node(deployment: Deployment, member: int) -> None:
-    """Delete the member's claim and pod, and wait until its next pod has a node."""
+    """Delete the member's volume claim and pod, and wait until the replacement pod is scheduled."""
     kube, namespace = deployment.kube, deployment.namespace
     pod = named("Pod", namespace, f"etcd-{member}")
     old_uid = (kube.get(pod) or pod)["metadata"].get("uid")
-    # The claim comes first, or the next pod would use it. Kubernetes keeps it until the pod has stopped, and the pod
-    # stops only when the controller agrees.
+    # Delete the claim first, or the replacement pod would reuse it. Kubernetes keeps the claim until the old pod has
+    # stopped, and the old pod stops only when the controller agrees.
     kube.delete(named("PersistentVolumeClaim", namespace, f"data-etcd-{member}"))
     kube.delete(pod)
 
@@ -93,7 +93,7 @@ def _delete_and_wait_for_node(deployment: Deployment, member: int) -> None:
 
 
 def _check_new_place(deployment: Deployment, member: int, old_node: Node) -> None:
-    """Print where the member has landed. Raises CommandError if that is no better than before."""
+    """Print the member's new node and zone. Raises CommandError if the placement is no better than before."""
     current = placement.read(deployment.kube, deployment.namespace)
     node, crowding = current.member_nodes[member], current.avoidable_crowding()
     is_crowded = crowding is not None and member in crowding.members

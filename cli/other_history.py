@@ -15,7 +15,7 @@ from ha_counter.kube.objects import named
 from tools.confirmation import prompt
 from tools.steps import Steps
 
-# Seconds. A restore must also work while backup hangs.
+# Timeout for querying the backup service, in seconds. It is short, because a restore must work even if backup hangs.
 _OVERVIEW_TIMEOUT = 10.0
 
 _EFFECT = (
@@ -26,21 +26,21 @@ _EFFECT = (
 
 
 def exists(deployment: Deployment) -> bool:
-    """Return whether backup answers, and has found another history in its bucket."""
+    """Return whether the backup service is reachable, and has found another history in its bucket."""
     with suppress(CommandError):
         return bool(_bucket_status(deployment).get("has_other_history"))
     return False
 
 
 def describe_risk(deployment: Deployment) -> str:
-    """Return a warning if the totals of backup or its bucket are unknown, or else ""."""
+    """Return a warning if the totals in the backup service or its bucket are unknown. Otherwise, return ""."""
     try:
         bucket = _bucket_status(deployment)
     except CommandError as error:
         if deployment.kube.get(named("Deployment", deployment.namespace, "etcd-backup")) is None:
             return ""
         return f"Warning: backup or its bucket may have higher totals, and this restore may give them up ({error})."
-    # Release 1.1.0 lacks `is_readable`. A rehearsal leaves the bucket as it is.
+    # Release 1.1.0 lacks `is_readable`. A rehearsal needs no warning, because it never writes to the bucket.
     if bucket.get("is_readable", True) or bucket["read_only"] or bucket["has_other_history"]:
         return ""
     problem = bucket["problem"] or "backup has not read it yet"
@@ -48,7 +48,7 @@ def describe_risk(deployment: Deployment) -> str:
 
 
 def describe_dropped_totals(deployment: Deployment, restored: Totals, source: str) -> str:
-    """Return lines with the totals of another history that `--count back` drops, or "" if there is no other history."""
+    """Describe the other history's totals that `--count back` discards. Return "" if there is no other history."""
     if not exists(deployment):
         return ""
     title = "totals in the bucket read"
@@ -61,12 +61,15 @@ def describe_dropped_totals(deployment: Deployment, restored: Totals, source: st
 
 
 def confirm_merge(deployment: Deployment, yes: bool) -> None:
-    """Name the counters whose totals differ, and ask. Raises CommandError if the bucket can't be read, or on a no."""
+    """List the counters whose totals differ between the two histories, and ask for confirmation.
+
+    Raises CommandError if the bucket can't be read, or if the user declines.
+    """
     backup, title = backup_client(deployment.kube, deployment.namespace), "totals of both histories read"
     with Steps([title]).shown() as steps, steps.step(title):
         other = Totals(commands.totals_in_bucket(backup))
         own = totals.read(deployment.kube, deployment.namespace)
-        if not own.is_known:  # while the members wait, only backup can tell their totals
+        if not own.is_known:  # while the members wait to start, only the backup service has this history's totals
             with suppress(CommandError):
                 own = Totals(commands.totals_in(backup, "latest"))
     text = f"{losses.describe_histories(own, other, deployment.location)}\n{_EFFECT}"
@@ -78,6 +81,6 @@ def confirm_merge(deployment: Deployment, yes: bool) -> None:
 
 
 def _bucket_status(deployment: Deployment) -> Mapping[str, Any]:
-    """Return what backup reports about its bucket, or {} if it has none. Raises CommandError."""
+    """Return the backup service's bucket status, or {} if no bucket is configured. Raises CommandError."""
     overview = commands.overview(backup_client(deployment.kube, deployment.namespace, _OVERVIEW_TIMEOUT))
     return overview.get("offsite") or {}

@@ -1,4 +1,4 @@
-"""The warning that one zone or node has the quorum."""
+"""A warning for when so many members share one zone or node that losing it would break the quorum."""
 
 import sys
 from contextlib import suppress
@@ -12,7 +12,7 @@ def problems(deployment: Deployment) -> list[str]:
     def command_to_move(member: int) -> str:
         return deployment.command("move-member", str(member))
 
-    with suppress(CommandError):  # the user may not read nodes, which belong to no namespace
+    with suppress(CommandError):  # the user may lack permission to read nodes, which are cluster-scoped
         return placement.problems(deployment.kube, deployment.namespace, command_to_move)
     return []
 

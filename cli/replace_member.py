@@ -11,7 +11,7 @@ from tools.confirmation import confirm
 def replace(deployment: Deployment, member: int, yes: bool) -> None:
     """Request the replacement, and wait until all members vote again.
 
-    Raises CommandError if there is no such member, if another manual request is under way, or if the wait fails.
+    Raises CommandError if there is no such member, if another manual request is in progress, or if waiting fails.
     """
     kube, namespace = deployment.kube, deployment.namespace
     cluster_record.require_member(kube, namespace, member)

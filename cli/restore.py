@@ -1,4 +1,4 @@
-"""`restore`: have the controller begin a new epoch with the data of a snapshot or a file, or without any."""
+"""`restore`: have the controller begin a new epoch from a snapshot, from an exported file, or with no data."""
 
 import sys
 from dataclasses import dataclass
@@ -23,7 +23,7 @@ LATEST = "latest"
 
 _SOURCES = "say what to restore: latest, a snapshot's name, --file FILE or --empty"
 
-# After a restore, the count goes back to the restored one, or continues from the one that the replicas remember.
+# Values of `--count`: roll back to the restored totals, or continue from the totals that replicas remember.
 BACK = "back"
 CONTINUE = "continue"
 _EFFECTS = {
@@ -34,7 +34,10 @@ _EFFECTS = {
 
 @dataclass(frozen=True)
 class Choice:
-    """What to restore: at most one of a snapshot, a file and nothing. `count` is BACK, CONTINUE, or None to ask."""
+    """The options of `restore`.
+
+    At most one of `snapshot`, `file` and `empty` may be set. `count` is BACK, CONTINUE, or None to prompt the user.
+    """
 
     snapshot: str
     file: BinaryIO | None
@@ -45,7 +48,7 @@ class Choice:
 def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
     """Request the chosen restore, and wait until it is done. Print the new epoch and the counters.
 
-    Without a choice, wait for the restore that was requested last. Raises CommandError if there is none.
+    If `choice` names no source, wait for the most recently requested restore. Raises CommandError if there is none.
     """
     kube, namespace = deployment.kube, deployment.namespace
     source_count = sum(map(bool, (choice.snapshot, choice.file, choice.empty)))
@@ -66,14 +69,14 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
         command = f"`{cluster_record.command_for(deployment, request)}`"
         message = f"waiting for {command}" if open_request else f"{command} has ended; for another one, {_SOURCES}"
         print(message, file=sys.stderr)
-    # A deployment whose members have never started has no replicas yet, and gets none if its `up` has ended.
+    # If the members have never started, there are no replicas to wait for. Only a running `pulumi up` creates them.
     has_replicas = bool(pods_of(kube, namespace, "counter"))
     try:
         cluster_record.wait_until_healthy(
             deployment, request, lambda: not has_replicas or replicas.count(kube, namespace) is not None
         )
     except KeyboardInterrupt:
-        # The same command would restore a second time, and undo what was counted since the first time.
+        # Don't suggest rerunning the same command, because a second restore would undo the increments since the first.
         raise KeyboardInterrupt(
             f"interrupted, but the restore goes on; `{deployment.command('restore')}` waits for it"
         ) from None
@@ -85,7 +88,7 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
 def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> ManualRequest:
     """Return the chosen request, once the user has confirmed it. Raises CommandError if the user declines."""
     if choice.snapshot == LATEST:
-        # This must work while backup is down, because a member may have the newest data.
+        # This must work while the backup service is down, because a member may have the newest data.
         _confirm_latest(deployment, choice, yes)
         return ManualRequest("", Wish.CONTINUE)
     snapshot = None if choice.empty else _chosen_snapshot(deployment, choice)
@@ -100,7 +103,7 @@ def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> Man
 
 
 def _chosen_snapshot(deployment: Deployment, choice: Choice) -> Snapshot:
-    """Return the snapshot with the chosen name, or make one of the chosen file."""
+    """Return the snapshot with the chosen name, or upload the chosen file as a new snapshot."""
     backup = backup_client(deployment.kube, deployment.namespace)
     if choice.file:
         if choice.file.isatty():
@@ -132,7 +135,10 @@ def _confirm_latest(deployment: Deployment, choice: Choice, yes: bool) -> None:
 
 
 def _confirmed_answer(deployment: Deployment, snapshot: Snapshot | None, choice: Choice, yes: bool) -> str:
-    """Show which counters are ahead of the snapshot, or of empty data, and ask. Return BACK or CONTINUE."""
+    """Show the counters that are ahead of the restored data, and prompt the user. Return BACK or CONTINUE.
+
+    `snapshot` is None for `--empty`.
+    """
     answer = choice.count or (BACK if yes else "")
     if yes and answer == CONTINUE:
         return answer
@@ -151,13 +157,13 @@ def _confirmed_answer(deployment: Deployment, snapshot: Snapshot | None, choice:
         )
     text = f"{difference}\n{_EFFECTS[answer]}"
     if yes:
-        print(text, file=sys.stderr)  # after a restore of the wrong data, these totals are needed
+        print(text, file=sys.stderr)  # the user needs these totals if the wrong data were restored
     confirm(text, yes)
     return answer
 
 
 def _totals_in(deployment: Deployment, snapshot: Snapshot) -> Totals:
-    """Return a snapshot's totals. If backup can't tell them, return the count that the snapshot's description has."""
+    """Return a snapshot's totals. If the backup service can't provide them, fall back to the count in its metadata."""
     try:
         return Totals(commands.totals_in(backup_client(deployment.kube, deployment.namespace), snapshot["name"]))
     except CommandError as error:

@@ -1,4 +1,4 @@
-"""`snapshot`, `snapshots` and `export`: take, list and export backup's snapshots."""
+"""`snapshot`, `snapshots` and `export`: take, list and export snapshots through the backup service."""
 
 import hashlib
 import os
@@ -40,7 +40,7 @@ def export(deployment: Deployment, snapshot: str, file: str, overwrite: bool) ->
         raise CommandError(f"can't write {file}: there is no folder {path.parent}")
     backup = backup_client(deployment.kube, deployment.namespace)
     steps = Steps(["file made", "file copied"])
-    # On a terminal, the steps replace `sys.stdout` while they are shown.
+    # Get stdout's buffer now, because on a terminal the progress display replaces `sys.stdout` while it is shown.
     output = nullcontext(sys.stdout.buffer) if is_piped else _replacing(path)
     digest, size = hashlib.sha256(), 0
     with steps.shown():
@@ -63,11 +63,11 @@ def export(deployment: Deployment, snapshot: str, file: str, overwrite: bool) ->
 
 @contextmanager
 def _replacing(path: Path) -> Iterator[BinaryIO]:
-    """Yield a file that replaces this one when the block ends. The same people can read it."""
+    """Yield a file that atomically replaces `path` when the block ends, keeping the old file's owner and mode."""
     old = path.stat() if path.is_file() else None
     with files.atomic_writer(path, 0o600 if old else 0o666) as sink:
         if old:
-            with suppress(PermissionError):  # only root may keep another user's file theirs
+            with suppress(PermissionError):  # only root may give a file to another user
                 os.fchown(sink.fileno(), old.st_uid, old.st_gid)
             os.fchmod(sink.fileno(), old.st_mode)
         yield sink

@@ -1,4 +1,4 @@
-"""`status`: print the system's state in a few lines, after the problems of its live page and of its pods."""
+"""`status`: print any problems that the status page or Kubernetes reports, and then a short summary of each part."""
 
 import json
 from collections.abc import Iterator
@@ -15,12 +15,12 @@ from ha_counter.checks import scaling
 from ha_counter.config.bucket import REHEARSAL_NOTICE
 from ha_counter.errors import CommandError
 
-# The named counters whose totals are shown. They share one line.
+# Show the totals of at most this many named counters, because they share one line.
 _MAX_LISTED = 3
 
 
 def status_lines(status: dict[str, Any], stored: Totals) -> Iterator[str]:
-    """Yield lines that describe a replica's `/status` (see docs/monitoring.md), and etcd's first totals."""
+    """Yield lines that describe a replica's `/status` (see docs/monitoring.md), and the first counters' totals."""
     count = "not known" if status["count"] is None else f"{status['count']:,}"
     rate = f", {status['rates'][-1][1]:,.0f} a second across all counters" if status["rates"] else ""
     offsite = (status["backup"] or {}).get("offsite")
@@ -93,17 +93,20 @@ def _scaling_problems(deployment: Deployment) -> list[str]:
 
 
 def _controller_message(deployment: Deployment) -> Iterator[str]:
-    """Yield the controller's last decision, if it answers. Without a replica, nothing else says what it waits for."""
+    """Yield the controller's last decision, if the controller is reachable.
+
+    When no replica answers, this decision is the only explanation of what the deployment is waiting for.
+    """
     with suppress(CommandError):
         yield f"The controller says: {cluster_record.controller_status(deployment)['says']}"
 
 
 def _first_totals(deployment: Deployment, status: dict[str, Any]) -> Totals:
-    """Return the first totals. Only the leader is asked, because a member that is lost would delay the answer."""
+    """Return the first counters' totals. Query only the leader, because an unreachable member would cause a delay."""
     leader = next((member["name"] for member in status["members"] if member.get("leads")), None)
     if leader is None:
         return Totals({}, is_known=False, problem="not known")
-    try:  # the first total may be that of the counter without a name
+    try:  # read one extra total, because the first may belong to the unnamed counter
         return totals.read_stored(deployment.kube, deployment.namespace, limit=_MAX_LISTED + 1, member=leader)
     except CommandError as error:
         return Totals({}, is_known=False, problem=f"not known: {error}")

@@ -3,10 +3,10 @@
 # The rules apply to each namespace separately. They need the labels `namespace` and `pod` on all metrics, and the pods'
 # own labels `app.kubernetes.io/name` and `app.kubernetes.io/part-of`, which distinguish our etcd from others.
 #
-# critical: nothing is counted, or the next failure may stop the counting. Wake somebody.
-# warning: a problem lasts longer than the system takes to heal itself. Look at it today.
+# critical: nothing is counted, or the next failure may stop the counting. Page the on-call engineer.
+# warning: a problem lasts longer than the system takes to heal itself. Investigate it the same day.
 groups:
-  # The objectives: 99.9 % of increments get their value, and 99 % of them within 0.25 s.
+  # The objectives: 99.9 % of increments succeed, and 99 % of increments finish within 0.25 s.
   - name: ha-counter objectives
     rules:
       - record: namespace:increments_failed:ratio_rate5m
@@ -30,9 +30,10 @@ groups:
           1 - sum by (namespace) (rate(counter_http_request_duration_seconds_bucket{route="/increment", le="0.25"}[5m]))
           / sum by (namespace) (rate(counter_http_request_duration_seconds_count{route="/increment"}[5m]))
 
-      # At these rates, the error budget of 30 days is used up in two days, and in five days:
+      # The next two alerts use burn rates of 14.4 and 6, which exhaust a 30-day error budget in two and five days:
       # https://sre.google/workbook/alerting-on-slos/
-      # With little traffic, a single increment is a large share. So these alerts need ten that failed or were slow.
+      # With little traffic, a single increment is a large share. So the alerts on failed and slow increments also
+      # require at least ten affected increments.
       - alert: IncrementsFail
         expr: >-
           namespace:increments_failed:ratio_rate5m > 14.4 * 0.001
@@ -65,7 +66,7 @@ groups:
         annotations:
           summary: More than 1 % of increments in {{ $labels.namespace }} take longer than 0.25 s.
           runbook: docs/alerts.md#incrementsslow
-      # A client with a bug can fill the room in ten minutes, so the alert also looks ahead.
+      # A buggy client can use up the capacity in ten minutes, so the alert also predicts usage 20 minutes ahead.
       - alert: RoomFillsUp
         expr: |-
           max by (namespace) (counter_room_used_ratio) > 0.8
@@ -85,7 +86,7 @@ groups:
           summary: >-
             etcd in {{ $labels.namespace }} has no room for new Idempotency-Keys and counters, so they are rejected.
           runbook: docs/alerts.md#keysrefused
-      # One such counter among many others would hardly show in the share of failed increments.
+      # This needs its own alert, because one invalid counter among many would barely affect the overall error rate.
       - alert: TotalInvalid
         expr: sum by (namespace) (rate(counter_increments_total{outcome="spoilt"}[5m])) > 0
         labels: {severity: critical}
@@ -127,15 +128,15 @@ groups:
         annotations:
           summary: Pod {{ $labels.pod }} in {{ $labels.namespace }} does not answer.
           runbook: docs/alerts.md#podsilent
-      # The alert looks at 30 minutes, because Kubernetes waits for up to five minutes between two starts.
+      # The window is 30 minutes, because Kubernetes backs off for up to five minutes between restarts.
       - alert: CrashLoop
         expr: changes(process_start_time_seconds{app_kubernetes_io_part_of="ha-counter"}[30m]) > 2
         labels: {severity: warning}
         annotations:
           summary: Pod {{ $labels.pod }} in {{ $labels.namespace }} keeps crashing.
           runbook: docs/alerts.md#crashloop
-      # A pod reports 0 if others reject its certificate. Members don't report this, so the alert also counts the
-      # replicas' calls that failed because of a member's certificate.
+      # A pod reports an expiry time of 0 if other pods reject its certificate. Members don't report that, so the alert
+      # also counts the replicas' etcd calls that failed because of a member's certificate.
       - alert: CertificateRefused
         expr: |-
           min by (namespace) (ha_counter_certificate_expiry_timestamp_seconds) == 0
@@ -221,7 +222,7 @@ groups:
           summary: The controller in {{ $labels.namespace }} can't make decisions, so no member is replaced.
           runbook: docs/alerts.md#controllerdecidesnothing
 
-      # Pods that have just started report 0, which is not recorded.
+      # A pod that has just started reports epoch 0, so the recording rule filters out that value.
       - record: namespace:epoch:max
         expr: max by (namespace) (controller_epoch > 0)
       - alert: CountRestored
@@ -242,7 +243,7 @@ groups:
 
   - name: ha-counter backup
     rules:
-      # The age is NaN while there is no snapshot, and the lag is NaN at first. Only NaN is not equal to itself.
+      # The snapshot age is NaN while there is no snapshot, and the journal lag is NaN at startup. `x != x` detects NaN.
       - alert: SnapshotTooOld
         expr: |-
           max by (namespace) (backup_snapshot_age_seconds > 3 * backup_snapshot_interval_seconds)
@@ -279,7 +280,8 @@ groups:
         annotations:
           summary: The volume for snapshots in {{ $labels.namespace }} is nearly full.
           runbook: docs/alerts.md#backupvolumenearlyfull
-      # Backup has exactly one series of the problem. Its reason is "none" if uploads are only slow.
+      # The backup service exports exactly one `backup_offsite_problem` series. If uploads are only slow, its reason is
+      # "none".
       - alert: OffsiteCopyTooOld
         expr: |-
           max by (namespace, reason) (
@@ -291,7 +293,8 @@ groups:
             The copy of {{ $labels.namespace }} in the bucket is {{ $value | humanizeDuration }} old or more. Known
             problem: {{ $labels.reason }}.
           runbook: docs/alerts.md#offsitecopytooold
-      # The age stays low while only the journal arrives, and a rehearsal has none.
+      # This alert covers problems that OffsiteCopyTooOld misses. The age stays low if the journal is uploaded but
+      # snapshots are not, and a rehearsal reports no age.
       - alert: OffsiteProblemLasts
         expr: |-
           max by (namespace, reason) (

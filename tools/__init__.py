@@ -1,12 +1,13 @@
-"""The parts that all commands share: files, locks, progress, questions, other programs and Kubernetes.
+"""Helpers that all commands share: files, locks, progress display, confirmation prompts, subprocesses and Kubernetes.
 
-The installed package has all of them, so nothing here is only for contributors. Apart from etcd's programs and
-the advice in errors, nothing here depends on what is deployed.
+All these modules ship in the installed package, so contributor-only code does not belong here. They know nothing about
+the counter, except for the etcd binaries and the advice in error messages.
 """
 
 import sys
 
 from tools import errors
 
-# Set here because all commands import this first. Their other imports take a second, and Ctrl-C may come meanwhile.
+# Install the hook here because every command imports this package first. The remaining imports take a second, and the
+# user may press Ctrl-C during them.
 sys.excepthook = errors.print_uncaught

@@ -10,7 +10,7 @@ from tools.errors import exit_code
 class Parser(argparse.ArgumentParser):
     """A parser that accepts options by their full names only, and prints its description unchanged.
 
-    Its subcommands do the same.
+    The parsers of its subcommands behave the same way.
     """
 
     def __init__(self, **settings: Any) -> None:  # noqa: ANN401 - any option of argparse

@@ -1,4 +1,4 @@
-"""Functions that run other programs, and capture their output or leave the terminal to them."""
+"""Functions that run other programs, either capturing their output or attaching them to the terminal."""
 
 import contextlib
 import os
@@ -14,7 +14,7 @@ from service import versions
 
 
 def run(command: Sequence[str | Path], *, env: Mapping[str, str] | None = None, cwd: Path | None = None) -> str:
-    """Return what the command printed. Raises CommandError with the command, its exit code and its last lines."""
+    """Run a command, and return its stdout. On failure, raise CommandError with the exit code and the last lines."""
     arguments = [str(word) for word in command]
     completed = subprocess.run(
         arguments, stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8", errors="replace", env=env, cwd=cwd
@@ -26,10 +26,10 @@ def run(command: Sequence[str | Path], *, env: Mapping[str, str] | None = None, 
 
 
 def run_interactive(command: Sequence[str], failure: str, **options: Any) -> None:  # noqa: ANN401 - as in run
-    """Run a program that uses the terminal itself. Raises CommandError with the text `failure` if it fails.
+    """Run a program attached to the terminal. Raises CommandError with the text `failure` if it fails.
 
-    Ctrl-C is left to the program, which may have to clean up first. If it ends because of Ctrl-C, this process ends,
-    too.
+    The program handles Ctrl-C, because it may have to clean up first. If SIGINT terminates the program, the calling
+    process exits too.
     """
     previous_handler = signal.signal(signal.SIGINT, lambda *_: None)
     try:
@@ -53,9 +53,9 @@ def find_installed(program: str, version_argument: str, min_version: tuple[int, 
 
 
 def version(program: str | Path, version_argument: str) -> tuple[int, ...]:
-    """Return a program's minor version, such as (3, 7). Raises CommandError if the program fails.
+    """Return a program's major and minor version, such as (3, 7). Raises CommandError if the program fails.
 
-    With `version_argument`, the program prints its version.
+    `version_argument` is the argument that makes the program print its version.
     """
-    # Otherwise, `go` may download and run the version that a go.mod in this folder asks for.
+    # Without GOTOOLCHAIN=local, `go` may download and run the version that a go.mod in the working directory requires.
     return versions.parse(run([program, version_argument], env={**os.environ, "GOTOOLCHAIN": "local"}))

@@ -1,8 +1,8 @@
 """Programs that conda-forge has built for Linux on x86-64, downloaded once into the cache.
 
 `conda_forge.json` pins each package with its hash, so neither conda nor a solver is needed. Packages are only unpacked:
-their dependencies are not added, and paths of conda's in their files are not replaced. Programs written in Go need
-neither.
+their dependencies are not installed, and conda's prefix placeholders in their files are not replaced. Programs written
+in Go need neither step.
 
 `make run` may need a program while Python's packages are being installed, so this module uses the standard library
 only.
@@ -27,13 +27,13 @@ from tools.folders import cache_root
 CHANNEL = "https://conda.anaconda.org/conda-forge/linux-64"
 PINS = Path(__file__).with_suffix(".json")
 
-# Packages are compressed with Zstandard. This is the module that Python has for it since 3.14.
+# Packages are compressed with Zstandard. This is a backport of the Zstandard support that Python 3.14 added.
 ZSTD_FROM_PYPI = "backports.zstd==1.9.0"
 
 
 @dataclass(frozen=True)
 class Pin:
-    """One file of a package. `micromamba search NAME=VERSION` prints these values."""
+    """The exact build of a package to download. `micromamba search NAME=VERSION` prints these values."""
 
     version: str
     build: str
@@ -58,9 +58,9 @@ def programs_folder(packages: Sequence[str]) -> Path:
 
 
 def install(packages: Sequence[str], progress: Callable[[str], None]) -> Path:
-    """Return the folder with the programs of these packages. Downloads them if it doesn't exist.
+    """Return the folder with these packages' programs, downloading the packages first if they are not cached.
 
-    Raises CommandError if a package can't be downloaded or unpacked, or is not the pinned one.
+    Raises CommandError if a package can't be downloaded or unpacked, or does not match its pinned hash.
     """
     target = programs_folder(packages).parent
     with locks.held(cache_root() / f"{packages[0]}.lock"):
@@ -83,7 +83,7 @@ def _download_archive(name: str, folder: Path, progress: Callable[[str], None]) 
 
 
 def _unpack(archives: Sequence[Path], target: Path) -> None:
-    """Unpack tar archives into the target. If Python does not know Zstandard, install a module beside the target."""
+    """Unpack tar archives into the target. If Python lacks Zstandard support, first install the backport next to it."""
     module = "tarfile" if sys.version_info >= (3, 14) else "backports.zstd.tarfile"
     packages = target.with_name("python")
     if module != "tarfile" and not (

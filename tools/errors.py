@@ -15,9 +15,9 @@ _INTERRUPTED = "interrupted; the same command goes on from here"
 
 
 def print_uncaught(error_type: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
-    """Print an uncaught error as Python does, but only one line after Ctrl-C: the error's own text, if it has one.
+    """Print an uncaught exception as Python does, except that Ctrl-C prints a one-line message instead of a traceback.
 
-    After that, another Ctrl-C ends whatever is still running.
+    The message is the KeyboardInterrupt's own text, if it has any. A second Ctrl-C then kills the process immediately.
     """
     if issubclass(error_type, KeyboardInterrupt):
         signal.signal(signal.SIGINT, signal.SIG_DFL)
@@ -27,14 +27,14 @@ def print_uncaught(error_type: type[BaseException], error: BaseException, trace:
 
 
 def exit_on_interrupt(*_: object) -> None:
-    """Handle Ctrl-C in programs that may stop at any point: end at once, whatever the threads are waiting for."""
+    """Handle Ctrl-C by exiting immediately, without waiting for threads. Use this only if stopping is always safe."""
     os.write(sys.stderr.fileno(), f"{_INTERRUPTED}\n".encode())
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     signal.raise_signal(signal.SIGINT)
 
 
 def safe_print(text: str) -> None:
-    """Print a text. If nobody reads the output any more, that is no error."""
+    """Print text, ignoring write errors such as a closed pipe."""
     with suppress(OSError):
         print(text, flush=True)
 
@@ -42,7 +42,7 @@ def safe_print(text: str) -> None:
 def exit_code(command: Callable[[], int | None]) -> int:
     """Run a command, and return its exit code.
 
-    That is 0 if the command returns none, and 1 after an error, which is printed.
+    The code is 0 if the command returns None. If it raises an expected error, print the message, and return 1.
     """
     try:
         code = command() or 0
@@ -65,7 +65,7 @@ def exit_code(command: Callable[[], int | None]) -> int:
 
 
 def _is_reader_gone() -> bool:
-    """Whether the reader of stdout has ended, as `head` does when it has enough. Any other broken pipe is an error."""
+    """Whether stdout's reader has exited, as `head` does after enough lines. Any other broken pipe is an error."""
     reader = select.poll()
     reader.register(sys.stdout.fileno(), 0)  # poll always reports POLLERR
     return any(event & select.POLLERR for _, event in reader.poll(0))

@@ -1,4 +1,4 @@
-"""etcd's programs for this machine: those on PATH if they are new enough, else built from their Go module.
+"""The etcd binaries for this machine: taken from PATH if they are new enough, or else built from etcd's Go module.
 
 `python3 -m tools.etcd_programs` builds etcd if PATH has none. It runs while the packages are being installed, so this
 module uses the standard library only.
@@ -15,7 +15,7 @@ from tools.commands import find_installed
 from tools.errors import safe_print
 from tools.go_module import GoModule, Progress
 
-# The first version that has all flags with which members are started.
+# The oldest etcd version that supports all the flags that we start members with.
 MIN_VERSION = (3, 6)
 
 MODULE = Path(__file__).with_name("etcd")
@@ -27,11 +27,11 @@ def _print_state(state: str) -> None:
 
 
 def ensure_etcd() -> Path:
-    """Return the path of etcd itself. If PATH has none that is new enough, build it: a minute on two cores.
+    """Return the path of the etcd server. Build it if PATH has no recent version, which takes a minute on two cores.
 
-    Raises CommandError with the ways to get etcd.
+    Raises CommandError with installation advice if the build fails.
     """
-    # Without etcdctl and etcdutl, which `make run` does not need, the first answer comes sooner.
+    # Build only the server, so that `make run` starts sooner. It needs neither etcdctl nor etcdutl.
     server = GoModule("etcd-server", MODULE, ("go.etcd.io/etcd/server/v3",), links={"etcd": "server"})
     try:
         return find_installed("etcd", "--version", MIN_VERSION) or go_module.build(server, _print_state) / "etcd"
@@ -45,7 +45,7 @@ def ensure_etcd() -> Path:
 
 
 def module(source: Path = MODULE) -> GoModule:
-    """Return PROGRAMS in the version that the go.mod in `source` names, which is the deployed one by default."""
+    """Return the module that builds PROGRAMS. The go.mod in `source` sets the version, by default the deployed one."""
     packages = tuple(f"go.etcd.io/etcd/{name}/v3" for name in ("server", *PROGRAMS[1:]))
     return GoModule("etcd-programs", source, packages, links={"etcd": "server"})
 

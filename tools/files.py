@@ -12,7 +12,7 @@ from service import files
 
 
 def write(file: Path, content: str, mode: int = 0o666) -> None:
-    """Write the file as `atomic_writer` does."""
+    """Write the file atomically. See `atomic_writer`."""
     with atomic_writer(file, mode) as sink:
         sink.write(content.encode())
 
@@ -34,10 +34,10 @@ def atomic_writer(file: Path, mode: int = 0o666) -> Iterator[BinaryIO]:
 
 @contextlib.contextmanager
 def staging_folder(target: Path) -> Iterator[Path]:
-    """Yield an empty folder beside the target, to build the target in it and then rename it.
+    """Yield an empty folder next to the target. The caller builds the target there, and then renames it into place.
 
-    The folder is removed afterwards. Folders that killed commands left are removed first, so only one command at a time
-    may build the target.
+    The staging folder is removed afterwards. Staging folders left by killed commands are removed first, so only one
+    command at a time may build the target.
     """
     prefix = f"{target.name}.part"
     target.parent.mkdir(parents=True, exist_ok=True)

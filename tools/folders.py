@@ -6,7 +6,7 @@ from pathlib import Path
 
 
 def cache_root() -> Path:
-    """Return the folder for everything that is built once, for all commands and clusters. `make destroy` keeps it."""
+    """Return the cache folder for builds and downloads, shared by all clusters. `make destroy` keeps it."""
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "ha-counter"
 
 
@@ -16,8 +16,8 @@ def user_state_root() -> Path:
 
 
 def path_component(name: str) -> str:
-    """Return the name as one component of a path, whatever it contains. Different names stay different.
+    """Escape a name so that it is a single path component. Different names give different results.
 
-    A kubeconfig's contexts may have slashes, like those of OpenShift and EKS.
+    Kubeconfig context names may contain slashes, for example on OpenShift and EKS.
     """
     return re.sub(r"[%/]|^\.", lambda match: f"%{ord(match[0]):02X}", name)

@@ -1,4 +1,4 @@
-"""Go itself: this machine's if it is new enough, or else one that is downloaded into the cache."""
+"""The Go toolchain: the installed version if it is new enough, or else a pinned version downloaded into the cache."""
 
 import os
 import platform
@@ -15,17 +15,17 @@ from tools.folders import cache_root
 
 MIN_VERSION = (1, 26)
 
-# `make run` also works on machines that conda-forge's pins are not for. They get the Go project's own release, from
-# where Go downloads its toolchains (https://go.dev/doc/toolchain#download).
+# Our conda-forge pins cover only Linux on x86-64. On other platforms, `make run` uses the official Go release, from the
+# URL that Go itself downloads toolchains from (https://go.dev/doc/toolchain#download).
 RELEASE = "https://proxy.golang.org/golang.org/toolchain/@v/v0.0.1-go1.26.8.{platform}.zip"
-# Go's name of the platform and the release's SHA-256, by Python's names of the system and the processor.
+# Maps Python's OS and CPU architecture names to Go's platform name and the release's SHA-256.
 RELEASES = {
     "Darwin arm64": ("darwin-arm64", "0aad5fb52b88498885290178adc0bcfe429bc63012621af9f83282eb640bd9c7"),
     "Darwin x86_64": ("darwin-amd64", "fe99a2009e5bb51e06d7784f1a486478673512041c2671157bd382806e2aedcf"),
     "Linux aarch64": ("linux-arm64", "02b36b6787b3ac767668f630e2998df45a3b1f9ffee08d1bf3ef6487cd658d99"),
 }
 
-# Go's variables that say where modules come from, and where Go keeps files.
+# The Go environment variables that builds inherit. They mostly set where modules come from and where Go stores files.
 _KEPT_VARIABLES = re.compile(
     "GO(AUTH|CACHE|ENV|INSECURE|MAXPROCS|MODCACHE|(NO)?PROXY|(NO)?SUMDB|PATH|PRIVATE|TMPDIR|VCS)"
 )
@@ -41,7 +41,7 @@ def find(progress: Callable[[str], None]) -> Path:
 def environment(go: Path) -> dict[str, str]:
     """Return an environment in which Go builds for this machine, whatever is set for other projects.
 
-    Variables are set, and not only removed, because Go would then take their values from `go env -w`.
+    The key variables are set explicitly, because for an unset variable Go would use the value saved by `go env -w`.
     """
     variables = {
         name: value
@@ -54,7 +54,7 @@ def environment(go: Path) -> dict[str, str]:
 
 
 def _install_release(progress: Callable[[str], None]) -> Path:
-    """Return the folder with the programs of Go's own release. Downloads them if it doesn't exist."""
+    """Return the `bin` folder of the official Go release, downloading the release first if it is not cached."""
     machine = f"{platform.system()} {platform.machine()}"
     if machine not in RELEASES:
         raise CommandError(f"there is no download of Go for {machine}")

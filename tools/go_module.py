@@ -11,7 +11,7 @@ from tools import files, go_compiler, locks
 from tools.commands import run
 from tools.folders import cache_root
 
-# The programs get no information for debuggers, so the compiler need not produce any.
+# The linker strips debug information, so the compiler need not generate any.
 FLAGS = ("-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false", "-ldflags=-s -w")
 
 Progress = Callable[[str], None]
@@ -19,10 +19,14 @@ Progress = Callable[[str], None]
 
 @dataclass(frozen=True)
 class GoModule:
-    """Programs of a module, named as for `go build`.
+    """A Go module, and the programs to build from it.
 
-    The name of their folder in the cache begins with `name`. `links` maps additional names to programs. `flags` are
-    for `go build`, besides FLAGS.
+    Attributes:
+        name: The prefix of the output folder's name in the cache.
+        source: The folder with go.mod.
+        programs: The packages to build, as passed to `go build`.
+        links: Symlinks to create in the output folder, mapping each link's name to a program.
+        flags: Flags for `go build`, in addition to FLAGS.
     """
 
     name: str
@@ -41,7 +45,7 @@ def programs_folder(module: GoModule) -> Path:
 
 
 def build(module: GoModule, progress: Progress) -> Path:
-    """Return the folder with the module's programs. Builds them if it doesn't exist.
+    """Return the folder with the module's programs. Builds them first if they are not cached.
 
     Raises CommandError with the path of the log.
     """

@@ -1,4 +1,4 @@
-"""Locks between commands. The kernel releases a lock when its holder ends, however it ends."""
+"""Locks between commands. The kernel releases a lock when its holder exits, even after a crash."""
 
 import fcntl
 import os

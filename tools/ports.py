@@ -9,9 +9,10 @@ LOCALHOST = "127.0.0.1"
 
 
 def is_taken(port: int) -> bool:
-    """Whether another program has this port.
+    """Whether another program uses this port.
 
-    Even a port that can be opened may be taken: a local cluster redirects connections to the ports of its nodes.
+    Being able to bind the port is not enough, because a local cluster redirects connections to its node ports. So this
+    function also checks that a test connection arrives.
     """
     try:
         with (
@@ -25,8 +26,8 @@ def is_taken(port: int) -> bool:
 
 
 def answers_ok(url: str, ca_file: Path | None = None) -> bool:
-    """Whether a GET is answered with 200. `ca_file` has the CA certificate of a server with TLS."""
-    # A proxy for other hosts can't reach this machine's ports.
+    """Whether a GET request returns 200. For HTTPS, `ca_file` is the CA certificate to verify the server with."""
+    # Ignore any configured HTTP proxy, because it can't reach this machine's local ports.
     handlers: list[urllib.request.BaseHandler] = [urllib.request.ProxyHandler({})]
     try:
         if ca_file:

@@ -1,6 +1,6 @@
-"""Progress of long commands: the running step, its time, and the steps to go.
+"""Progress of long commands: the current step, its elapsed time, and the remaining steps.
 
-It is a live table on a terminal, and plain lines elsewhere.
+Progress is shown as a live table on a terminal, and plain lines elsewhere.
 """
 
 import threading
@@ -11,16 +11,16 @@ from rich.console import Console
 from rich.progress import Progress, Task, TextColumn, TimeElapsedColumn
 from rich.table import Column
 
-# Seconds between two reports on the running steps, where there is no terminal.
+# Interval between progress lines when the output is not a terminal, in seconds.
 INTERVAL = 10.0
 
 
 class Steps:
-    """The steps of one command. All titles are given in advance, so users see how many steps are to go."""
+    """The steps of one command. All titles are given in advance, so users see how many steps remain."""
 
     def __init__(self, titles: list[str], console: Console | None = None) -> None:
         """Without a console, the steps are shown on stderr."""
-        # With a plain column, the details may take more than one line.
+        # Pass a default Column so that long details wrap. Otherwise, rich limits a TextColumn to one line.
         detail = TextColumn("{task.fields[detail]}", markup=False, table_column=Column())
         columns = "{task.fields[mark]}", "{task.description}", TimeElapsedColumn(), detail
         self._console = console or Console(stderr=True)
@@ -47,7 +47,7 @@ class Steps:
 
     @contextmanager
     def step(self, title: str) -> Iterator[Callable[[str], None]]:
-        """Run the block as one step. It may report its progress. Steps may run at the same time, in threads."""
+        """Run the block as one step, and yield a callback for progress reports. Steps may run in parallel threads."""
         task_id = self._task_ids[title]
         self._progress.start_task(task_id)
         self._progress.update(task_id, mark="…")

@@ -1,4 +1,4 @@
-"""Waiting for other programs."""
+"""Polling for a condition, with a timeout."""
 
 import time
 from collections.abc import Callable
@@ -6,7 +6,7 @@ from typing import TypeVar
 
 from ha_counter.errors import CommandError
 
-# Seconds to wait before something counts as failed: long enough for a busy machine.
+# Default timeout, in seconds. It is long enough for a busy machine.
 TIMEOUT = 300.0
 
 INTERVAL = 0.2
@@ -15,10 +15,10 @@ _Value = TypeVar("_Value")
 
 
 def wait_for(description: str, poll: Callable[[], _Value | None], timeout: float = TIMEOUT) -> _Value:
-    """Call `poll` again and again until it returns something true, and return that.
+    """Call `poll` repeatedly until it returns a truthy value, and return that value.
 
-    If `poll` raises CommandError, as `kubectl exec` may on a busy machine, it is called again, too. Raises CommandError
-    with `description` and the last call's error after `timeout` seconds.
+    A CommandError from `poll` is retried too, because calls such as `kubectl exec` may fail on a busy machine. After
+    `timeout` seconds, raises CommandError with `description` and the last call's error.
     """
     deadline = time.monotonic() + timeout
     while True:

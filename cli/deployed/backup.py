@@ -1,4 +1,4 @@
-"""Calls to backup from this machine. The commands are in `app/backup/commands.py`."""
+"""Calls to the backup service from this machine. The commands are in `app/backup/commands.py`."""
 
 from functools import partial
 
@@ -9,12 +9,12 @@ from ha_counter.kube.objects import stateful_set
 from tools.kube.kube import Kube
 from tools.kube.pod_http import call_workload
 
-# Seconds after which `make down` goes on without a last snapshot.
+# Timeout for the final snapshot, in seconds. After it, `make down` continues without the snapshot.
 _LAST_SNAPSHOT_TIMEOUT = 60.0
 
 
 def backup_client(kube: Kube, namespace: str, timeout: float = TIMEOUT) -> Call:
-    """Return a function that calls a deployment's backup over HTTP, and raises CommandError if the call fails."""
+    """Return a function that calls the backup service over HTTP. The function raises CommandError if a call fails."""
     return partial(call_workload, kube, namespace, "etcd-backup", 8080, timeout=timeout)
 
 

@@ -35,7 +35,7 @@ def read(kube: Kube, namespace: str) -> Record:
 
 
 def member_count(kube: Kube, namespace: str) -> int:
-    """Return how many members the deployment is to have. Raises CommandError if nothing is deployed."""
+    """Return how many members the deployment is configured to have. Raises CommandError if nothing is deployed."""
     return int(_read_data(kube, members_config(namespace))["members"])
 
 
@@ -56,7 +56,7 @@ def _read_data(kube: Kube, config_map: Object) -> dict[str, str]:
 
 
 def command_for(deployment: Deployment, request: ManualRequest) -> str:
-    """Return the command that makes this manual request."""
+    """Return the command that submits this manual request."""
     return {
         Wish.CONTINUE: deployment.command("restore", "latest"),
         Wish.SNAPSHOT: deployment.command("restore", request.snapshot),
@@ -67,7 +67,7 @@ def command_for(deployment: Deployment, request: ManualRequest) -> str:
 
 
 def write_request(kube: Kube, namespace: str, request: ManualRequest) -> ManualRequest:
-    """Write a manual request to the record, in place of the previous one. Returns it with its new ID."""
+    """Write a manual request to the record, replacing any previous request. Return the request with its new ID."""
     request = replace(request, id=secrets.token_hex(8))
     kube.patch(record_object(namespace), {"data": {"request": json.dumps(asdict(request))}}, _FIELD_MANAGER)
     return request
@@ -80,7 +80,7 @@ def controller_status(deployment: Deployment) -> dict[str, Any]:
 
 
 def _is_healthy(kube: Kube, namespace: str, request: ManualRequest | None) -> bool:
-    """Return whether the request is done, and exactly the wanted members are ready and vote.
+    """Return whether the request is done, and exactly the configured members are ready voting members.
 
     Raises CommandError if the request was withdrawn or replaced.
     """

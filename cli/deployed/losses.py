@@ -1,4 +1,4 @@
-"""The counters that a command would delete, set back or merge, as the question before it names them."""
+"""Text for confirmation prompts that lists the counters that a command would delete, roll back or merge."""
 
 from collections.abc import Sequence
 
@@ -6,12 +6,12 @@ from cli.deployed import totals
 from cli.deployed.totals import Total, Totals
 from cli.deployment import Deployment
 
-# The counters that a question names. Of the others, it only says how many there are.
+# A prompt lists at most this many counters, followed by the number of remaining counters.
 _MAX_LISTED = 10
 
 
 def describe_current(deployment: Deployment) -> str:
-    """Return lines with a deployment's first counters and their totals, and with what can't be read."""
+    """Return a table of a deployment's first counters and totals, with a note if some totals could not be read."""
     current = totals.read(deployment.kube, deployment.namespace, _MAX_LISTED)
     lines = []
     if rows := [(name, format_total(current.of(name))) for name in current.by_name if name or current.of(name)]:
@@ -22,7 +22,7 @@ def describe_current(deployment: Deployment) -> str:
 
 
 def describe_difference(current: Totals, restored: Totals, location: str, source: str) -> str:
-    """Return lines with the counters that are ahead of the restored data, or may be, each with both totals."""
+    """Return a table of the counters that are or may be ahead of the restored data, with both totals of each."""
     rows, behind = [], 0
     for name in sorted({*current.by_name, *restored.by_name}):
         now, there = current.of(name), restored.of(name)
@@ -43,7 +43,7 @@ def describe_difference(current: Totals, restored: Totals, location: str, source
 
 
 def describe_histories(own: Totals, other: Totals, location: str) -> str:
-    """Return lines with the counters whose totals differ from those of another history in the bucket."""
+    """Return a table of the counters whose totals differ between this deployment and the bucket's other history."""
     rows = [
         (name, f"{format_total(own.of(name))} here,", f"{format_total(other.of(name))} in the bucket")
         for name in sorted({*own.by_name, *other.by_name})
@@ -54,7 +54,7 @@ def describe_histories(own: Totals, other: Totals, location: str) -> str:
 
 
 def describe_dropped(other: Totals, restored: Totals, source: str) -> str:
-    """Return lines with the totals of another history in the bucket that are ahead of the restored data, or may be."""
+    """Return a table of the counters in the bucket's other history that are or may be ahead of the restored data."""
     rows = [
         (name, f"{format_total(other.of(name))} in the bucket,", f"{format_total(restored.of(name))} in {source}")
         for name in sorted(other.by_name)
@@ -78,7 +78,10 @@ def format_total(total: Total) -> str:
 
 
 def _table(rows: Sequence[tuple[str, ...]], omitted: int = 0) -> list[str]:
-    """Return aligned lines for the first rows, which begin with a counter's name, and one for the number of others."""
+    """Format the first rows as aligned lines, and add an "and N more" line for the rest.
+
+    Each row begins with a counter's name. `omitted` is the number of counters that the caller has already left out.
+    """
     listed = [(format_name(name), *cells) for name, *cells in rows[:_MAX_LISTED]]
     name_width, *widths = (max(map(len, column)) for column in zip(*listed, strict=True))
     lines = [f"  {name:<{name_width}}  {' '.join(map(str.rjust, cells, widths))}" for name, *cells in listed]

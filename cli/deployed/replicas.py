@@ -10,14 +10,14 @@ from tools.kube.kube import Kube
 from tools.kube.pod_http import call_pod, first_pod, pods_of
 from tools.waiting import wait_for
 
-# Phases of pods that have ended. Kubernetes keeps such pods for a while beside those that replace them.
+# Phases of terminated pods. Kubernetes keeps such pods for a while alongside their replacements.
 _ENDED = ("Failed", "Succeeded")
 
 
 def wait_until_counting(kube: Kube, namespace: str) -> None:
-    """Wait until every replica can count. Raises CommandError that says why one can't.
+    """Wait until every replica can count. Raises CommandError with the reason if a replica still can't at the timeout.
 
-    Ready pods are not enough: after a restart of all nodes, Kubernetes still shows pods as ready that no longer are.
+    Checking pod readiness is not enough, because Kubernetes reports stale readiness after all nodes have restarted.
     """
 
     def can_count() -> bool:
@@ -45,7 +45,7 @@ def count(kube: Kube, namespace: str) -> int | None:
 def may_hold_newest_count(kube: Kube, namespace: str) -> bool:
     """Return whether the newest count may be lost if the replicas are deleted.
 
-    This is so if etcd answers none of them, and at least one remembers a count.
+    That is the case if no replica can reach etcd, and at least one replica remembers a count.
     """
     is_remembered = False
     for pod in pods_of(kube, namespace, "counter"):
@@ -56,13 +56,16 @@ def may_hold_newest_count(kube: Kube, namespace: str) -> bool:
             answer = _read(kube, pod, "/status")
         if answer.get("count") is not None:
             return False
-        # A replica that does not answer may remember a count. So may one of an old release without this field.
+        # Assume that a replica remembers a count if it does not answer, or if its release predates this field.
         is_remembered = is_remembered or answer.get("remembers_count", True)
     return is_remembered
 
 
 def _read(kube: Kube, pod: Object, path: str) -> dict[str, Any]:
-    """Return a replica's answer. One that requires tokens has a port where it needs none. Raises CommandError."""
+    """GET a path from a replica, and return the JSON response. Raises CommandError.
+
+    A replica that requires tokens also has a loopback port without authentication, so that port is used if it exists.
+    """
     return dict(json.loads(call_pod(kube, pod, int(_variable(pod, "LOOPBACK_PORT") or 8080), "GET", path)))
 
 
@@ -73,10 +76,10 @@ def _variable(pod: Object, name: str) -> str:
 
 
 def _is_running(pod: Object) -> bool:
-    """Return whether the pod's container runs. One that has not started yet, or has crashed, remembers nothing."""
+    """Return whether the counter container is running. Before it starts or after a crash, it remembers no count."""
     return "running" in _own_container(pod.get("status", {}).get("containerStatuses", [])).get("state", {})
 
 
 def _own_container(containers: list[Object]) -> Object:
-    """Return the counter's spec or status among those of injected sidecars, or {} if it has none yet."""
+    """Return the counter container's spec or status, skipping injected sidecars, or {} if it is not listed yet."""
     return next((each for each in containers if each["name"] == "counter"), {})

@@ -9,7 +9,7 @@ from tools.kube.kube import Kube
 
 
 def problems(kube: Kube, namespace: str) -> list[str]:
-    """Return a sentence for each workload that does not run as its object says, if the cluster gives a reason."""
+    """Return a message for each workload that is not fully rolled out, if Kubernetes reports a reason."""
     sentences: list[str] = []
     for workload_namespace in (namespace, f"{namespace}-nfs"):
         with suppress(CommandError):  # the user may have no access to this namespace

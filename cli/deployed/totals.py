@@ -1,4 +1,4 @@
-"""The counters' totals, as etcdctl reads them in a member's pod. The replicas would require a token to list them."""
+"""The counters' totals, read with etcdctl in a member's pod, because listing them at a replica may need a token."""
 
 import base64
 import json
@@ -21,8 +21,8 @@ class Totals:
 
     Attributes:
         by_name: The totals, sorted by their counters' names. A total is None if it is invalid.
-        omitted: The number of further counters, which a limit has left out.
-        is_known: Whether there are no other counters than these.
+        omitted: The number of additional counters that were not read because of a limit.
+        is_known: Whether all counters are accounted for. If not, a counter missing from `by_name` has an unknown total.
         problem: A sentence that says what could not be read, or "".
     """
 
@@ -36,7 +36,7 @@ class Totals:
         return len(self.by_name.keys() - {""}) + self.omitted
 
     def of(self, name: str) -> Total:
-        """Return a counter's total. The result is wrong for a counter that a limit has left out."""
+        """Return a counter's total. For a counter that a limit has omitted, the result is wrong."""
         if name not in self.by_name:
             return 0 if self.is_known else "unknown"
         total = self.by_name[name]
@@ -44,7 +44,7 @@ class Totals:
 
 
 def read(kube: Kube, namespace: str, limit: int = 0) -> Totals:
-    """Return all that members and replicas can tell of the totals, or of the first `limit` ones."""
+    """Return the totals, as far as etcd and the replicas can report them. A nonzero `limit` caps their number."""
     count = replicas.count(kube, namespace)
     try:
         stored = read_stored(kube, namespace, limit=limit)
@@ -55,12 +55,12 @@ def read(kube: Kube, namespace: str, limit: int = 0) -> Totals:
     if count is None and stored.of("") != "invalid":
         problem = "The replicas don't answer, and may remember higher totals than etcd has."
         return replace(stored, is_known=bool(stored.by_name), problem=problem)
-    # Releases without named counters store the count under other keys, so only their replicas can tell it.
+    # Releases without named counters store the count under other keys, so only their replicas can report it.
     return replace(stored, by_name={"": count, **stored.by_name}) if count else stored
 
 
 def read_stored(kube: Kube, namespace: str, prefix: str = "", limit: int = 0, member: str = "") -> Totals:
-    """Return etcd's totals whose names begin with the prefix. A limit of 0 is none. Raises CommandError."""
+    """Return etcd's totals for the names with this prefix. A limit of 0 means no limit. Raises CommandError."""
     answer = etcdctl(kube, namespace, "get", "--prefix", f"--limit={limit}", key_of(prefix), member=member)
     by_name = totals_in(answer, "kvs")
     return Totals(by_name, omitted=answer.get("count", 0) - len(by_name))
@@ -71,13 +71,13 @@ def key_of(name: str) -> str:
 
 
 def etcdctl(kube: Kube, namespace: str, *words: str, member: str = "") -> dict[str, Any]:
-    """Return etcdctl's answer from the pod `member`, or else from a ready member's. Raises CommandError."""
+    """Run etcdctl in the pod `member`, by default a ready member, and return its JSON output. Raises CommandError."""
     member = member or first_pod(kube, namespace, "etcd")["metadata"]["name"]
     return dict(json.loads(kube.execute(namespace, member, "etcd", ["etcdctl", "--write-out=json", *words])))
 
 
 def totals_in(answer: Mapping[str, Any], field: str) -> dict[str, int | None]:
-    """Return the totals in a field of etcdctl's answer, by name. A total is None if it is invalid."""
+    """Return the totals in a field of etcdctl's output, by name. A total is None if it is invalid."""
     return {
         keys.counter_name(base64.b64decode(pair["key"])): keys.parse_total(base64.b64decode(pair.get("value", "")))
         for pair in answer.get(field, [])

@@ -1,5 +1,5 @@
-"""`ha-counter run`: the counter as plain processes of this machine, without Kubernetes. Others can't reach them."""
+"""`ha-counter run`: the counter as local processes, without Kubernetes. They listen only on the loopback interface."""
 
-# The defaults of its options.
+# Defaults for `--port` and `--data`.
 PORT = "30180"
 FOLDER = ".run"

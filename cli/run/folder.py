@@ -1,4 +1,4 @@
-"""The folder with the data of `ha-counter run`, and the checks that its members can start there."""
+"""The data folder of `ha-counter run`, and preflight checks that the etcd members can start with it."""
 
 import fcntl
 import random
@@ -17,19 +17,19 @@ from tools.ports import LOCALHOST, is_taken
 MEMBER_COUNT = 3
 
 # Each program has three consecutive ports, as in its pod. Clients reach all replicas at one shared port. The range is
-# below the ports that systems use for outgoing connections.
+# below the ephemeral ports that operating systems use for outgoing connections.
 PORT_COUNT = 3 * 2 * MEMBER_COUNT
 PORTS = range(20000, 30000, PORT_COUNT)
 
-# Bytes of a file of etcd's Raft log. A member makes the next one in advance at each start, and at first two.
+# Size of an etcd WAL file, in bytes. A member preallocates one file at each start, and two at its first start.
 _LOG_FILE_SIZE = 64_000_000
 
 
 def first_port(folder: Path, clients_port: int) -> int:
     """Return the first of the consecutive ports that the programs use.
 
-    It is the same in each run with this folder, because the members' data have each other's ports. Raises CommandError
-    if it is not known any more, or if one of the ports is the one for clients.
+    The ports stay the same for every run with this folder, because each member stores its peers' ports in its data.
+    Raises CommandError if the file that records the first port is lost, or if the ports include `clients_port`.
     """
     file = folder / "first-port"
     if not file.exists():
@@ -48,15 +48,16 @@ def first_port(folder: Path, clients_port: int) -> int:
 
 
 def member_ports(first: int) -> range:
-    """Return the members' ports for clients. The replicas' ports follow."""
+    """Return the etcd members' client ports. The replicas use the ports after this range."""
     return range(first, first + 3 * MEMBER_COUNT, 3)
 
 
 @contextmanager
 def ports_reserved(folder: Path, first: int) -> Iterator[None]:
-    """Keep other runs from these ports while the block runs. Raises CommandError if they are in use.
+    """Lock these ports against other runs while the block runs. Raises CommandError if the ports are in use.
 
-    A copy of the folder has the same ports. Without the lock, both might find them free, and each get some of them.
+    A copy of the folder uses the same ports. Without the lock, two runs might both find the ports free, and each bind
+    some of them.
     """
     file = cache_root() / f"run-{first}.lock"
     file.parent.mkdir(parents=True, exist_ok=True)
@@ -77,9 +78,9 @@ def ports_reserved(folder: Path, first: int) -> Iterator[None]:
 
 
 def require_room(folder: Path) -> None:
-    """Raise CommandError if the disk is too full for the members, which would only fail again and again."""
+    """Raise CommandError if the disk is too full for the members, which would otherwise crash in a loop."""
     log_files = sum(1 if data_dir.exists() else 2 for data_dir in _data_dirs(folder))
-    prepared = sum(file.stat().st_size for file in folder.glob("*/member/wal/*.tmp"))  # members delete these first
+    prepared = sum(file.stat().st_size for file in folder.glob("*/member/wal/*.tmp"))  # members delete these at startup
     free, needed = shutil.disk_usage(folder).free + prepared, (log_files + 1) * _LOG_FILE_SIZE
     if free < needed:
         raise CommandError(
@@ -88,7 +89,7 @@ def require_room(folder: Path) -> None:
 
 
 def require_compatible_etcd(etcd: Path, folder: Path) -> None:
-    """Raise CommandError if a newer etcd has used the data, because this one would fail to start with them."""
+    """Raise CommandError if a newer etcd version has used the data, because this binary would then fail to start."""
     file = folder / "etcd-version"
     min_version = file.read_text(encoding="utf-8") if file.exists() else ""
     version = commands.version(etcd, "--version")

@@ -1,4 +1,4 @@
-"""Programs that are restarted, whatever ends them, as long as they are needed."""
+"""Supervised child processes, which are restarted whenever they exit."""
 
 import asyncio
 import os
@@ -11,27 +11,27 @@ from pathlib import Path
 
 from tools.errors import safe_print
 
-# Seconds between the end of a program and its restart.
+# Delay before restarting a program that has exited, in seconds.
 _BACKOFF = 0.5
 
-# Seconds that a program may take to end after its signals. Then it is killed.
+# Grace period after the stop signals, in seconds. A program that is still running after it is killed.
 _STOP_TIMEOUT = 10.0
 
 
 @dataclass
 class Program:
-    """A program. All that it prints goes to its log file."""
+    """A supervised program. Its stdout and stderr go to its log file."""
 
     name: str
     command: Sequence[str]
     log_file: Path
-    stop_signals: Sequence[signal.Signals]  # all of them are sent to end it
-    environment: Mapping[str, str] = field(default_factory=dict)  # added to that of this process
-    inherited_files: Sequence[int] = ()  # file descriptors that it inherits from this process
+    stop_signals: Sequence[signal.Signals]  # sent one after the other to stop the program
+    environment: Mapping[str, str] = field(default_factory=dict)  # added to the supervisor's environment
+    inherited_files: Sequence[int] = ()  # file descriptors that the program inherits from the supervisor
     pid: int = 0  # 0 until the program is started
 
     async def run_until_cancelled(self) -> None:
-        """Run the program, and restart it whenever it ends, until this task is cancelled."""
+        """Run the program, and restart it whenever it exits, until this task is cancelled."""
         last_end = ""
         while True:
             with self.log_file.open("ab") as log:
@@ -41,13 +41,13 @@ class Program:
                     stdin=subprocess.DEVNULL,
                     stdout=log,
                     stderr=log,
-                    process_group=0,  # Ctrl-C reaches only this process, which ends the programs in order
+                    process_group=0,  # Ctrl-C reaches only the supervisor, which stops the programs in order
                     pass_fds=self.inherited_files,
                 )
             self.pid = process.pid
             guard = _start_guard(process.pid)
             if last_end:
-                # In a thread, because printing blocks while the output's reader has stopped, as after Ctrl-S.
+                # Print in a thread, because printing blocks while nothing reads stdout, for example after Ctrl-S.
                 text = f"{last_end}, and runs again as {process.pid}; its log: {self.log_file}"
                 asyncio.get_running_loop().run_in_executor(None, safe_print, text)
             try:
@@ -67,13 +67,16 @@ class Program:
 
 
 def _start_guard(pid: int) -> subprocess.Popen[bytes]:
-    """Start a shell that kills a process if its input ends without a line, as it does if this process is killed."""
+    """Start a watchdog shell that kills the process `pid` if the supervisor dies.
+
+    The shell waits for a line on its stdin. If the supervisor is killed, the shell reads end-of-file instead.
+    """
     return subprocess.Popen(f"read line || kill -9 {pid}", shell=True, stdin=subprocess.PIPE, process_group=0)
 
 
 @asynccontextmanager
 async def supervised(programs: Sequence[Program]) -> AsyncIterator[None]:
-    """Keep programs running during the block, and end them after it."""
+    """Keep programs running during the block, and stop them afterwards."""
     tasks = [asyncio.create_task(program.run_until_cancelled()) for program in programs]
     try:
         yield

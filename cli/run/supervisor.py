@@ -1,6 +1,7 @@
-"""Run the counter on this machine: three members of etcd and three replicas, which answer at one port.
+"""Run the counter on this machine: three etcd members, and three replicas that share one client port.
 
-They are the programs that pods run, with the same flags. Ctrl-C ends them, and the next run goes on counting.
+These are the same programs that the pods run, with the same flags. Ctrl-C stops them, and the next run resumes from the
+same count.
 """
 
 import asyncio
@@ -35,10 +36,10 @@ from tools import etcd_programs
 from tools.errors import safe_print
 from tools.ports import LOCALHOST, answers_ok, is_taken
 
-# Seconds within which etcd, and then each replica, must answer.
+# Startup timeout, in seconds. It applies first to etcd, and then to each replica.
 START_TIMEOUT = 120.0
 
-# Seconds between two checks that clients still reach these replicas.
+# Interval for checking that the client port still leads to this run's replicas, in seconds.
 CHECK_INTERVAL = 5.0
 
 PORT_TAKEN = (
@@ -63,14 +64,14 @@ def run(port_text: str, folder: Path) -> None:
 
 
 def _listen(port: int) -> socket.socket:
-    """Open the port for clients. All replicas accept its connections, so none is lost when a replica ends."""
+    """Open the client port. All replicas accept from this socket, so connections succeed even if a replica exits."""
     if is_taken(port):
         raise CommandError(PORT_TAKEN.format(f"{LOCALHOST}:{port}"))
     return socket.create_server((LOCALHOST, port))
 
 
 async def _serve_until_signal(listener: socket.socket, folder: Path, etcd: str, first: int) -> None:
-    """Run all programs until Ctrl-C, SIGTERM, or the end of the terminal. Further signals are ignored."""
+    """Run all programs until Ctrl-C, SIGTERM, or SIGHUP from a closed terminal. Further signals are ignored."""
     task = asyncio.current_task()
     assert task is not None
     is_nohup = signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
@@ -80,7 +81,7 @@ async def _serve_until_signal(listener: socket.socket, folder: Path, etcd: str, 
     replica_ports = range(etcd_ports.stop, first + PORT_COUNT, 3)
     members = [_member(number, etcd_ports, folder, etcd) for number in range(MEMBER_COUNT)]
     replicas = [_replica(number, port, etcd_ports, folder, listener) for number, port in enumerate(replica_ports)]
-    # Replicas end first, because they still need etcd while they end.
+    # Stop the replicas before the members, because a replica needs etcd to shut down.
     async with supervised(members):
         await _wait_until(lambda: _ensure_epoch(etcd_ports[0]), "etcd", folder)
         async with supervised(replicas):
@@ -96,7 +97,7 @@ async def _serve_until_signal(listener: socket.socket, folder: Path, etcd: str, 
 def _reaches_replicas(address: str, replicas: Sequence[Program]) -> bool:
     """Return whether clients still reach these replicas.
 
-    They do not if a local cluster was started later, as it redirects the ports of its nodes.
+    A local Kubernetes cluster that starts later can take over the client port, because it redirects its node ports.
     """
     client = HTTPConnection(address, timeout=CHECK_INTERVAL)
     with closing(client):
@@ -106,7 +107,7 @@ def _reaches_replicas(address: str, replicas: Sequence[Program]) -> bool:
         except ConnectionRefusedError:
             return False  # a cluster without pods refuses connections; this process never does
         except (OSError, HTTPException):
-            return True  # a replica has just ended, and dropped the connection
+            return True  # a replica has just exited, and dropped the connection
     return any(f'"{replica.name}"' in answer for replica in replicas)
 
 
@@ -128,8 +129,8 @@ def _member(number: int, ports: Sequence[int], folder: Path, etcd: str) -> Progr
     urls = {"listen-client": clients, "advertise-client": clients, "listen-metrics": metrics}
     urls |= {"listen-peer": peers, "initial-advertise-peer": peers}
     flags = command.flags(name, folder / name, urls, cluster)
-    # A member is killed, because after SIGTERM a leader would spend seconds on finding a successor. No data are lost:
-    # all that it has confirmed is on the disk.
+    # Stop members with SIGKILL, because after SIGTERM the leader would spend seconds transferring its leadership. No
+    # data are lost, because etcd syncs each write to disk before acknowledging it.
     return Program(name, [etcd, *flags], folder / f"{name}.log", [signal.SIGKILL])
 
 
@@ -146,11 +147,11 @@ def _replica(number: int, port: int, members: Sequence[int], folder: Path, liste
         "PORT": str(listener.getsockname()[1]),
         "PEER_PORT": str(port + 1),
         "METRICS_PORT": str(port + 2),
-        "PYTHONPATH": str(SOURCE / "app"),  # the installed package has the app only there
-        "PYTHONSAFEPATH": "1",  # the user's folder may have a `counter.py`
+        "PYTHONPATH": str(SOURCE / "app"),  # in the installed package, the app's modules are not on sys.path
+        "PYTHONSAFEPATH": "1",  # don't import a `counter.py` from the user's working directory
         "GRPC_EXPERIMENTS": "-event_engine_client",  # as in the image
     }
-    # After a second signal, the replica does not wait for clients that may still come.
+    # The second signal makes the replica skip the delay in which it would keep serving new requests.
     stop_signals = [signal.SIGTERM, signal.SIGINT]
     program = [sys.executable, "-m", "counter"]
     return Program(name, program, folder / f"{name}.log", stop_signals, environment, [listener.fileno()])

@@ -1,4 +1,4 @@
-"""Fixtures for the tests of `ha-counter`: a fake deployment, with backup's own HTTP interface."""
+"""Fixtures for the tests of `ha-counter`: a fake deployment, with the backup service's real HTTP API."""
 
 import pytest
 
@@ -11,7 +11,7 @@ from tests.command_fixtures import *  # noqa: F403
 
 @pytest.fixture
 def kube(monkeypatch):
-    """Return the deployment that commands find. Its count is 12."""
+    """Return the fake deployment that the commands under test act on. Its unnamed counter is at 12."""
     kube = FakeDeployment()
     kube.totals = {"": 12, "credit-notes": 351, "invoices": 7}
     kube.add_pod("etcd", local_port=0)

@@ -18,7 +18,7 @@ from tests.cli.deployed.fake_deployment import NAMESPACE
 
 
 def test_help_imports_no_client():
-    """Kubernetes' client alone takes a second."""
+    """Importing the Kubernetes client alone takes a second."""
     command = [sys.executable, "-X", "importtime", "-m", "cli", "--help"]
     done = subprocess.run(command, cwd=SOURCE, capture_output=True, text=True, check=True)
 
@@ -52,7 +52,7 @@ def test_question_goes_to_standard_error(run, capsys, monkeypatch):
 
 
 def test_ctrl_c_ends_the_command_by_its_signal(tmp_path):
-    """Only then does a shell end its loop."""
+    """A shell aborts a loop only if the command was terminated by SIGINT, not if it exits with an error code."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(60)
         kubeconfig = write_kubeconfig(tmp_path, f"http://127.0.0.1:{server.getsockname()[1]}")
@@ -67,7 +67,7 @@ def test_ctrl_c_ends_the_command_by_its_signal(tmp_path):
 
 
 def _accept_sigint():
-    """A shell starts its background jobs with the signal ignored."""
+    """Restore the default SIGINT handler, because a shell starts background jobs with SIGINT ignored."""
     signal.signal(signal.SIGINT, signal.SIG_DFL)
 
 
@@ -78,7 +78,7 @@ def test_other_systems_get_one_line(monkeypatch):
 
 
 def test_product_never_advises_make():
-    """Its users have no checkout."""
+    """Users of the installed package have no checkout, so they can't run `make`."""
     files = [file for folder in ("app", "cli", "infra/ha_counter", "tools") for file in (SOURCE / folder).rglob("*.py")]
     messages = []
     for file in files:

@@ -1,4 +1,4 @@
-"""Which deployment a command acts on. tests/real_programs/test_kubectl.py shows what a kubeconfig means."""
+"""Selecting the deployment to act on. tests/real_programs/test_kubectl.py compares kubeconfig handling with kubectl."""
 
 import shutil
 from dataclasses import replace

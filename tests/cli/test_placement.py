@@ -1,4 +1,4 @@
-"""When a placement is a problem, and when a move is refused. tests/control_plane moves members."""
+"""Placement warnings, and the checks that reject an unsafe move. tests/control_plane tests actual moves."""
 
 import pytest
 

@@ -186,7 +186,7 @@ def test_interrupted_restore_can_be_awaited_again(run, kube, capsys, monkeypatch
 
 
 def test_member_is_replaced(run, capsys, monkeypatch):
-    kube = FakeDeployment(size=5)  # the stack says 3
+    kube = FakeDeployment(size=5)  # the deployed size applies, not the 3 members in the stack config
     monkeypatch.setattr("cli.deployment.Kube", lambda *_: kube)
     assert run("replace-member", "4", "--yes") == 0
     assert kube.manual_requests == [ManualRequest("", Wish.REPLACE, member=4)]

@@ -1,7 +1,7 @@
 # When each alert fires, and when it does not: `promtool test rules tests/monitoring/alerts.yaml`.
 #
-# Each check compares all alerts that fire at that moment, so one too many fails it, too. Values are a minute apart:
-# `1x9` is ten times 1, `0+6x9` rises by 6 nine times, `_x9` is nine minutes without a value.
+# Each check compares all alerts that fire at that moment, so an unexpected alert fails it too. Samples are a minute
+# apart: `1x9` is ten samples of 1, `0+6x9` starts at 0 and rises by 6 nine times, and `_x9` is nine missing samples.
 rule_files: [../../monitoring/rules.yaml]
 evaluation_interval: 1m
 
@@ -71,7 +71,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="IncrementsFail"}', value: 1}
           - {labels: '{alertname="IncrementsFailNowAndThen"}', value: 1}
-  - name: "RoomFillsUp: a client fills the room in ten minutes"
+  - name: "RoomFillsUp: a client uses up the capacity in ten minutes"
     interval: 1m
     input_series:
       - *watched
@@ -82,7 +82,7 @@ tests:
         expr: *firing
         exp_samples: &room_fills_up
           - {labels: '{alertname="RoomFillsUp"}', value: 1}
-  - name: "RoomFillsUp: the room fills slowly, and a new replica reports 0 at first"
+  - name: "RoomFillsUp: capacity usage grows slowly, and a new replica reports 0 at first"
     interval: 1m
     input_series:
       - *watched
@@ -183,7 +183,7 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="CertificateRefused"}', value: 1}
-  - name: CertificateRefused, of a member
+  - name: CertificateRefused, for a member's certificate
     interval: 1m
     input_series:
       - *watched
@@ -194,7 +194,7 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="CertificateRefused"}', value: 1}
-  # In these tests, time begins with 1970, so this certificate ends after 30 days and 30 minutes.
+  # Test time starts at Unix time 0, so this certificate expires after 90 days and 30 minutes.
   - name: CertificateEnds
     interval: 1m
     input_series:
@@ -206,7 +206,7 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="CertificateEnds"}', value: 1}
-  - name: EtcdWithoutLeader, as the controller says
+  - name: EtcdWithoutLeader, reported by the controller
     interval: 1m
     input_series:
       - *watched
@@ -217,7 +217,7 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="EtcdWithoutLeader"}', value: 1}
-  - name: EtcdWithoutLeader, as the members say
+  - name: EtcdWithoutLeader, reported by the members
     interval: 1m
     input_series:
       - *watched

@@ -1,4 +1,4 @@
-"""The dashboard's file, and the mark for tests of the rules."""
+"""The dashboard's path, and the pytest mark that skips tests if promtool is missing."""
 
 import shutil
 

@@ -24,7 +24,7 @@ def promtool_errors(*arguments: str) -> str:
 
 
 def alert_errors(metrics: str, reason: str, folder: Path) -> str:
-    """Return promtool's errors unless an alert names this reason once backup has had these metrics for five minutes."""
+    """Check that an Offsite alert fires with `reason` after five minutes of these metrics. Return promtool's errors."""
     series = [
         (sample.name, [f"{name}={json.dumps(value)}" for name, value in sample.labels.items()], sample.value)
         for family in text_string_to_metric_families(metrics)
@@ -50,7 +50,10 @@ def alert_errors(metrics: str, reason: str, folder: Path) -> str:
 
 
 def install() -> None:
-    """Install promtool and the tests' other programs, as root on Debian. Elsewhere, `make test` lists what it skips."""
+    """Install promtool and the other programs that tests need.
+
+    This works only as root on Debian. Elsewhere it does nothing, and `make test` lists the tests that it skips.
+    """
     if shutil.which("apt-get") is not None and os.geteuid() == 0:
         packages.install(packages.missing(_PACKAGES))
 

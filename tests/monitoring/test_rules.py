@@ -40,7 +40,7 @@ def test_alerts_fire_exactly_when_expected():
 
 def test_programs_have_metrics_of_rules_and_dashboard():
     code = "".join(file.read_text() for file in (ROOT / "app").rglob("*.py"))
-    # These programs compose the names of their metrics.
+    # These programs build metric names at runtime, so searching the source code would not find the names.
     backup_metrics = backup.metrics.Metrics()
     backup_metrics.add_offsite(age=lambda: 0, reason=lambda: "none")
     registries = [backup_metrics.registry, controller.metrics.Metrics().registry, CollectorRegistry()]

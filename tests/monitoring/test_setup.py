@@ -14,14 +14,14 @@ from tests.monitoring.promtool import RULES, promtool_errors
 
 PAGE = ROOT / "docs" / "monitoring.md"
 
-# Seconds. The scrape interval that a data source of Grafana assumes by default.
+# The scrape interval that a Grafana data source assumes by default, in seconds.
 GRAFANA_SCRAPE_INTERVAL = 15
 # Seconds between scrapes with the default values of https://github.com/prometheus-community/helm-charts.
 CHART_SCRAPE_INTERVALS = {"prometheus": 60, "kube-prometheus-stack": 30}
-# Seconds after the first scrape. The moments cover a minute, and none is that of a scrape.
+# Query times, in seconds after the first scrape. They are spread over a minute, and none coincides with a scrape.
 QUERY_TIMES = (601, 614, 631, 659)
 
-# The metrics of a healthy deployment that counts: the value of each gauge, and what each counter gains per scrape.
+# The metrics of a healthy deployment under load: each gauge's value, and each counter's increase per scrape.
 GAUGES = {
     "up": 1,
     "backup_log_lag_seconds": 0,
@@ -56,7 +56,7 @@ COUNTERS = {
 
 
 def page_yaml(key):
-    """Return the page's block of YAML that has this key at its top."""
+    """Return the YAML block in docs/monitoring.md that has this top-level key."""
     [block] = [block for block in map(yaml.safe_load, blocks(PAGE, "Prometheus")) if key in block]
     return block
 
@@ -68,11 +68,11 @@ def seconds(duration):
 
 @pytest.fixture(scope="module")
 def target(tmp_path_factory):
-    """Return the labels that Prometheus gives to a member's pod with the page's configuration."""
+    """Return the labels that Prometheus gives to a member's pod with the configuration in docs/monitoring.md."""
     config = page_yaml("scrape_configs")
     assert [ROOT / file for file in config.pop("rule_files")] == [RULES]
     [job] = config["scrape_configs"]
-    # Debian builds Prometheus without the discovery for Kubernetes. So these targets have the labels that it would add.
+    # Debian's Prometheus lacks Kubernetes service discovery, so use static targets with the labels that it would add.
     [discovery] = job.pop("kubernetes_sd_configs")
     assert discovery == {"role": "pod", "namespaces": {"names": ["ha-counter"]}}
     pod = {"namespace": "ha-counter", "pod_name": "etcd-0"}
@@ -142,14 +142,14 @@ def test_panels_have_data_with_chart_intervals(chart, target, tmp_path):
 
 
 def test_ranges_of_rules_span_four_scrapes():
-    """A rate needs two samples, also if a scrape fails or is late."""
+    """A rate needs two samples, even if a scrape fails or is late."""
     ranges = re.findall(r"\[(\d+[sm])\]", RULES.read_text())
 
     assert min(map(seconds, ranges)) >= 4 * max(CHART_SCRAPE_INTERVALS.values())
 
 
 def test_kube_prometheus_stack_values_are_complete():
-    """Helm ignores unknown keys. These are the ones that the chart's templates/prometheus/prometheus.yaml reads."""
+    """Helm ignores unknown keys. The chart reads the keys below in templates/prometheus/prometheus.yaml."""
     selectors = {"podMonitorSelectorNilUsesHelmValues": False, "ruleSelectorNilUsesHelmValues": False}
 
     assert page_yaml("prometheus") == {"prometheus": {"prometheusSpec": selectors}}

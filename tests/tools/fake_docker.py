@@ -13,7 +13,7 @@ Event = dict[str, str]
 
 
 class FakeImage:
-    """An image. Its ID and digest follow from what it was built from."""
+    """A fake image. Its ID and digest are a hash of its build input."""
 
     def __init__(self, engine: "FakeDocker", content: bytes) -> None:
         self.id = f"sha256:{hashlib.sha256(content).hexdigest()}"
@@ -35,20 +35,21 @@ class FakeImage:
 
 
 class FakeDocker:
-    """The client that `docker.from_env()` returns. Its attributes show what happened, and set what fails."""
+    """A fake of the `docker.from_env()` client. Tests use its attributes to inspect calls and to inject failures."""
 
     def __init__(self) -> None:
-        self.images = self  # `client.images.build` is a method here
+        self.images = self  # this class also implements `client.images`, such as `client.images.build`
         self.stored: list[FakeImage] = []
         self.registry: dict[str, FakeImage] = {}  # repository@digest -> image
         self.built: list[dict[str, Any]] = []
         self.build_error: Exception | None = None
         self.push_events: list[Event] = [{"status": "Pushed"}]
         self.reachable = True
-        # That of Docker 20.10. With a later one, a test must put a `docker` on PATH, or this machine's is called.
+        # The API version of Docker 20.10. A test that sets a later version must put a fake `docker` on PATH, or the
+        # real `docker` is called.
         self.api_version = "1.41"
         self.has_containerd_store = False
-        self.account: dict[str, str] | None = None  # the login that the registry requires
+        self.account: dict[str, str] | None = None  # the credentials that the registry requires
 
     def ping(self) -> bool:
         if not self.reachable:

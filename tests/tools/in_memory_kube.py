@@ -1,4 +1,4 @@
-"""The part of a Kubernetes cluster that the engine uses, in memory."""
+"""An in-memory fake of the Kubernetes API, as far as the commands and the deployment engine (ops/engine) use it."""
 
 import copy
 import itertools
@@ -17,16 +17,16 @@ WORKLOADS = ("Deployment", "StatefulSet")
 
 
 def claim(name: str, *, namespace: str = "ha-counter", of: str = "etcd", size: str = "1Gi") -> Object:
-    """Return the claim that Kubernetes makes for a volume of a StatefulSet's pod."""
+    """Return the claim that Kubernetes creates for a StatefulSet pod's volume."""
     metadata = {"namespace": namespace, "name": name, "labels": {"app.kubernetes.io/name": of}}
     spec = {"storageClassName": "standard", "resources": {"requests": {"storage": size}}}
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}
 
 
 class InMemoryKube(Kube):
-    """Objects as an API server keeps them. Workloads are ready as soon as they are made.
+    """A client that stores objects in memory, like an API server. Workloads are ready as soon as they are created.
 
-    An apply adds and changes fields. Unlike a server's, it does not remove fields that are no longer applied.
+    `apply` adds and changes fields. Unlike real server-side apply, it keeps fields that are no longer applied.
     """
 
     def __init__(self) -> None:
@@ -34,7 +34,7 @@ class InMemoryKube(Kube):
         self.applied: list[str] = []  # all objects that were applied, in this order
         self.deleted: list[str] = []
         self.refuses: dict[str, str] = {}  # an object -> why the server rejects it
-        self.cuts_off_after = ""  # an object: once it is stored, the client gets no answer
+        self.cuts_off_after = ""  # applying this object stores it, but then raises ConnectionError
         self.seconds_between_creations = 1
         self.controllers_write_meanwhile = False  # other managers change every object before it is applied
         self.ports: dict[tuple[str, str, int], int] = {}  # namespace, pod and port -> port of this machine
@@ -100,7 +100,7 @@ class InMemoryKube(Kube):
             self._objects.pop(describe(item), None)
 
     def put(self, item: Object) -> None:
-        """Store an object as it is given, whoever made it."""
+        """Store an object directly, without the checks and field managers of `apply`."""
         with self._lock:
             metadata = {**self._new_fields(item)["metadata"], **item["metadata"]}
             self._objects[describe(item)] = copy.deepcopy({**item, "metadata": metadata})
@@ -111,7 +111,7 @@ class InMemoryKube(Kube):
         return item
 
     def objects(self) -> list[Object]:
-        """Return all objects, in the order in which they were made."""
+        """Return all objects, in creation order."""
         with self._lock:
             return copy.deepcopy([*self._objects.values()])
 
@@ -178,7 +178,7 @@ def _patched(old: Any, changes: Any) -> Any:
 
 
 def _merged(old: Any, new: Any) -> Any:
-    """Return one value laid over the other. Lists of the same length are merged item by item."""
+    """Return `new` merged recursively into `old`. Lists of the same length are merged item by item."""
     if isinstance(old, dict) and isinstance(new, dict):
         return {**copy.deepcopy(old), **{key: _merged(old.get(key), value) for key, value in new.items()}}
     if isinstance(old, list) and isinstance(new, list) and len(old) == len(new):

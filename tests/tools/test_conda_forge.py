@@ -38,7 +38,7 @@ def channel(monkeypatch, tmp_path):
 
 @pytest.fixture
 def publish(channel):
-    """Return a function that publishes and pins a package. Like Go's, it has a program, and a link to it."""
+    """Return a function that publishes and pins a package. Like Go's package, it has a program and a symlink."""
     pins = {}
 
     def publish(name, text="hello", path="libexec/{name}"):

@@ -40,21 +40,24 @@ def test_closed_reader_is_no_error(tmp_path):
 
 @pytest.mark.parametrize("number", [errno.EPIPE, errno.EBADF])
 def test_other_os_errors_are_raised(number):
-    """A broken connection is such an error, too."""
+    """This includes EPIPE from a broken network connection, as opposed to a closed stdout."""
     with pytest.raises(OSError, match="why"):
         exit_code_after(OSError(number, "why"))
 
 
 @pytest.fixture
 def ctrl_c_enabled():
-    """Have Ctrl-C raise KeyboardInterrupt. In a shell's background job it is ignored, and programs inherit that."""
+    """Make SIGINT raise KeyboardInterrupt. A shell's background job ignores SIGINT, and its children inherit that."""
     before = signal.signal(signal.SIGINT, signal.default_int_handler)
     yield
     signal.signal(signal.SIGINT, before)
 
 
-# Programs that get Ctrl-C: during the first imports; a second time, while waiting for a thread; together with a program
-# that they run; while a thread is busy.
+# Programs that send themselves SIGINT:
+# - EARLY: during the first imports.
+# - TWICE: a second time, while Python waits for a thread at exit.
+# - OUTER: at the same time as its child process, INNER.
+# - BUSY: while another thread is busy.
 EARLY = "import local, os; os.kill(os.getpid(), 2); import kubernetes"
 TWICE = """
 import local, os, threading, time

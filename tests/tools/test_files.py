@@ -26,7 +26,7 @@ def test_write_replaces_file_and_sets_mode(home):
 def test_failed_write_keeps_old_file(home):
     files.write(home / "file", "before")
     before = resource.getrlimit(resource.RLIMIT_FSIZE)
-    resource.setrlimit(resource.RLIMIT_FSIZE, (4096, before[1]))  # what a full disk does
+    resource.setrlimit(resource.RLIMIT_FSIZE, (4096, before[1]))  # simulate a full disk
     try:
         with pytest.raises(CommandError, match=f"^{home}/file: can't be written: File too large"):
             files.write(home / "file", "x" * 8192)

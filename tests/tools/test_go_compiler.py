@@ -1,4 +1,4 @@
-"""Go for machines that have none, or one that is too old."""
+"""Downloading Go on machines where it is missing or too old."""
 
 import hashlib
 import io
@@ -15,7 +15,7 @@ from tools.commands import run
 
 @pytest.fixture
 def machine(install, monkeypatch):
-    """Return a function that sets this machine's system and processor. Its Go is too old."""
+    """Return a function that fakes this machine's OS and CPU architecture. The Go on PATH is too old."""
     install("go", "echo go1.25", accepts=["version"])
 
     def machine(system, processor):

@@ -41,7 +41,7 @@ def file(tmp_path):
 
 
 class ReleasingOutput(io.StringIO):
-    """An output that has the holder end as soon as something is printed."""
+    """An output stream that tells the lock holder to exit as soon as something is written."""
 
     def __init__(self, holder):
         super().__init__()

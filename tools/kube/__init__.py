@@ -1,4 +1,5 @@
-"""A client of any Kubernetes: objects, commands in pods, ports.
+"""A generic Kubernetes client: objects, exec in pods, and port forwarding.
 
-Callers say which objects they mean. But users read the errors, so these name the commands and settings that help.
+The client knows nothing about the counter's objects. But users read its errors, so the errors suggest commands and
+settings that help.
 """

@@ -1,4 +1,4 @@
-"""The client of Kubernetes, with what only commands need: it also applies and deletes objects, and reaches pods."""
+"""The Kubernetes client for commands. It extends `Cluster` with apply, delete, exec and port forwarding."""
 
 import json
 from collections import defaultdict
@@ -19,7 +19,8 @@ from tools.waiting import wait_for
 DELETE_TIMEOUT = 180.0  # seconds
 _EXECUTE_TIMEOUT = 60.0
 
-# We have no objects of kinds that can't be listed, or whose own API server is down.
+# `list_all` skips a kind on these statuses, because we own no objects of a kind that can't be listed, or whose
+# aggregated API server is down.
 _NOT_LISTABLE = (
     HTTPStatus.FORBIDDEN,
     HTTPStatus.NOT_FOUND,
@@ -29,10 +30,10 @@ _NOT_LISTABLE = (
 
 
 class Kube(Cluster):
-    """A client of the cluster that a context of a kubeconfig names. All methods raise CommandError."""
+    """A client for the cluster of one kubeconfig context. All methods raise CommandError."""
 
     def apply(self, wanted: Object, manager: str, *, dry_run: bool = False) -> Object:
-        """Set the wanted fields of the live object, and return it. Fields of other managers stay.
+        """Apply the object with server-side apply, and return the live object. Other managers' fields are preserved.
 
         A dry run changes nothing, and returns the object as it would be.
         """
@@ -41,7 +42,7 @@ class Kube(Cluster):
         return self.request("PATCH", path, describe(wanted), wanted, "application/apply-patch+yaml")
 
     def delete(self, item: Object) -> None:
-        """Delete the object if it exists, after all objects that it owns."""
+        """Delete the object if it exists. Foreground deletion removes its dependents first."""
         with _ignoring(HTTPStatus.NOT_FOUND):
             self.request("DELETE", self.path_of(item), describe(item), {"propagationPolicy": "Foreground"})
 
@@ -59,16 +60,16 @@ class Kube(Cluster):
                         yield from self.list(api_version, kind, namespace, selector)
 
     def forward(self, namespace: str, pod: str, port: int) -> PortForward:
-        """Return a connection to a pod's port, as `kubectl port-forward` makes it.
+        """Return a connection to a pod's port, like `kubectl port-forward`.
 
-        It does not fail if nothing listens at the port. Then the connection is closed, and its `error` gives the
-        reason.
+        This method succeeds even if nothing listens on the port. The connection is then closed, and its `error` method
+        returns the reason.
         """
         connection = self._open(namespace, pod, "portforward", {"ports": port}, f"port {port} can't be reached")
         return PortForward(connection, [port])
 
     def execute(self, namespace: str, pod: str, container: str, command: Sequence[str]) -> str:
-        """Return what a program prints in a container, as `kubectl exec` runs it. Raises CommandError if it fails."""
+        """Run a command in a container, like `kubectl exec`, and return its stdout. Raises CommandError if it fails."""
         query = {"container": container, "command": command, "stdout": "true", "stderr": "true"}
         channels = defaultdict[int, bytearray](bytearray)
         with closing(self._open(namespace, pod, "exec", query, f"can't run {command[0]}")) as connection:
@@ -101,7 +102,7 @@ class Kube(Cluster):
 
 
 def delete_and_wait(kube: Kube, item: Object) -> None:
-    """Delete the object and wait until it is gone. Raises CommandError if it stays."""
+    """Delete the object and wait until it is gone. Raises CommandError if it still exists at the timeout."""
     kube.delete(item)
     wait_for(f"{describe(item)} is gone", lambda: kube.get(item) is None, DELETE_TIMEOUT)
 

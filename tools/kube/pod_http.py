@@ -28,16 +28,16 @@ def call_workload(
     headers: Mapping[str, str] | None = None,
     timeout: float = ANSWER_TIMEOUT,
 ) -> bytes:
-    """Return the response of one of a workload's pods, a ready one if there is one.
+    """Send a request to one of a workload's pods, preferring a ready pod, and return the response body.
 
     Raises CommandError if there is no pod, if it does not answer, or if it returns an error. `workload` is the pods'
-    label app.kubernetes.io/name. `timeout`: seconds without data after which the call fails.
+    app.kubernetes.io/name label. The call fails after `timeout` seconds without data.
     """
     return call_pod(kube, first_pod(kube, namespace, workload), port, method, path, body, headers, timeout)
 
 
 def first_pod(kube: Kube, namespace: str, workload: str) -> Object:
-    """Return a ready pod of a workload, or else one that may say why it is not ready. Raises CommandError."""
+    """Return a workload's ready pod, or else an unready pod, which may report what is wrong. Raises CommandError."""
     pods = pods_of(kube, namespace, workload)
     if not pods:
         raise CommandError(f"{workload} has no pod; see `kubectl get pods --namespace {namespace}`")
@@ -81,7 +81,7 @@ def call_pod(
 
 
 def _error_reason(content: bytes) -> str:
-    """Return the reason in an error's body: Falcon calls it "description", and the counter "message"."""
+    """Return the reason from an error response. Falcon puts it in "description", and the counter in "message"."""
     try:
         error = json.loads(content)
         return str(error["description"] if "description" in error else error["message"])

@@ -1,4 +1,4 @@
-"""A fake backup with two snapshots."""
+"""A fake backup service with two snapshots."""
 
 import hashlib
 from types import SimpleNamespace

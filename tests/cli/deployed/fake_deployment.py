@@ -29,8 +29,8 @@ def _encode(text):
 class FakeDeployment(InMemoryKube):
     """A deployment with healthy members, whose controller completes each manual request at once.
 
-    `manual_requests` has these requests, without their IDs. `totals` has etcd's totals by name, or the reason why
-    etcdctl fails.
+    `manual_requests` records the requests, without their IDs. `totals` holds etcd's totals by name. Set it to a string
+    to make etcdctl fail with that message.
     """
 
     def __init__(self, size=3):
@@ -63,7 +63,7 @@ class FakeDeployment(InMemoryKube):
         )
 
     def execute(self, namespace, pod, container, command):
-        """Answer as etcdctl does if it is asked for all totals."""
+        """Emulate the etcdctl command that lists all totals."""
         if isinstance(self.totals, str):
             raise CommandError(self.totals)
         *words, limit, key = command
@@ -73,7 +73,7 @@ class FakeDeployment(InMemoryKube):
         return json.dumps({"kvs": pairs, "count": len(self.totals)} if pairs else {})
 
     def add_pod(self, workload, local_port, port=8080, *, number=1, state="running"):
-        """Add a pod whose container has this state. Connections to its port reach a port of this machine."""
+        """Add a pod whose container has this state. Connections to the pod's `port` go to `local_port`."""
         name = f"{workload}-{number}"
         metadata = {"namespace": NAMESPACE, "name": name, "labels": labels(workload, "any")}
         containers = [{"name": "sidecar", "state": {"running": {}}}, {"name": workload, "state": {state: {}}}]
@@ -83,7 +83,7 @@ class FakeDeployment(InMemoryKube):
 
 
 def serve_backup(backup):
-    """Serve backup's real HTTP interface in front of a fake backup, until the tests end. Returns the port."""
+    """Serve the real backup HTTP API on top of a fake backup service, until the tests end. Returns the port."""
     server = create_server(create_app(backup), host="127.0.0.1", port=0)
     threading.Thread(target=server.run, daemon=True).start()
     return server.effective_port

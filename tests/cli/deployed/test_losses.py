@@ -1,4 +1,4 @@
-"""The counters that questions name, also when members or replicas don't answer."""
+"""The counters that confirmation prompts list, including when members or replicas don't answer."""
 
 from contextlib import ExitStack
 
@@ -17,7 +17,7 @@ NOBODY = "Neither replicas nor members tell the totals: no leader."
 
 @pytest.fixture
 def deploy():
-    """Return a deployment with these totals in etcd, and a replica with this count, or none for None."""
+    """Return a factory for a deployment with `stored` in etcd, and a replica with `count` unless it is None."""
     with ExitStack() as stack:
 
         def deploy(stored, count):

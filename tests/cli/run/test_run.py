@@ -1,4 +1,4 @@
-"""The parts of `make run`, with small programs. `tests/members` has tests of the whole command."""
+"""Unit tests for the parts of `make run`, using small stand-in programs. `tests/members` tests the whole command."""
 
 import asyncio
 import os
@@ -117,7 +117,7 @@ def test_copy_never_starts_beside_its_original(tmp_path):
         pytest.raises(CommandError, match="runs already, in this checkout or in a copy"),
     ):
         run(str(unused_port()), copy)
-    with ports_reserved(copy, first_port(copy, 30180)):  # as after a move
+    with ports_reserved(copy, first_port(copy, 30180)):  # once the original has stopped, the copy may start
         pass
     (copy / "first-port").unlink()
     with pytest.raises(CommandError, match="first-port is missing"):

@@ -1,4 +1,4 @@
-"""The client, against an API server on loopback that knows some kinds, and gives the answers that a test sets."""
+"""The Kubernetes client, tested against a fake local API server with a few kinds and scripted responses."""
 
 import json
 import socket
@@ -125,7 +125,7 @@ def test_proxy_is_not_used_for_loopback(server, tmp_path, monkeypatch):
 
 
 def test_kubeconfig_proxy_is_used_for_all_hosts(server, tmp_path, monkeypatch):
-    """A tunnel may lead to another machine's own address."""
+    """The proxy may be a tunnel to another machine, where the API server listens on that machine's loopback address."""
     monkeypatch.setenv("NO_PROXY", "127.0.0.1")
     server.answers = {f"GET http://127.0.0.1:1{path}": json_answer(listed) for path, listed in DISCOVERY.items()}
 

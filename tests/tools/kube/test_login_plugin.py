@@ -1,4 +1,4 @@
-"""Login plugins. tests/real_programs/test_kubectl.py compares their credentials with those that kubectl sends."""
+"""Kubeconfig credential plugins. tests/real_programs/test_kubectl.py compares the credentials with kubectl's."""
 
 import json
 import os
@@ -10,14 +10,14 @@ import pytest
 
 from ha_counter.kube.login_plugin import LoginPlugin
 
-# Its token is the code that the user types. Without a terminal, it reads nothing.
+# A plugin that prompts for a code, and returns it as the token. Without a terminal, the token is "none".
 PROMPTING_PLUGIN = """
 echo 'Enter your code:' >&2
 read -r code
 printf '{"status": {"token": "%s"}}' "${code:-none}"
 """
 
-# Prints the token, and then the input that the plugin has left.
+# A program that prints the token, and then any standard input that the plugin has not consumed.
 COMMAND = f"""
 import sys
 from ha_counter.kube.login_plugin import LoginPlugin

@@ -16,7 +16,7 @@ NAMESPACE = "ha-counter"
 @pytest.mark.parametrize(
     "body",
     [
-        json.dumps({"title": "503 Service Unavailable", "description": "etcd is down"}),  # backup's errors
+        json.dumps({"title": "503 Service Unavailable", "description": "etcd is down"}),  # the backup service's errors
         json.dumps({"message": "etcd is down"}),  # the counter's errors
         "etcd is down",
     ],

@@ -29,7 +29,7 @@ def frame(channel, data):
 
 
 def refuse(listener):
-    """Answer, by the WebSocket protocol, that nothing listens at the pod's port."""
+    """Accept a WebSocket connection, and report on its error channel that nothing listens on the pod's port."""
     connection, _ = listener.accept()
     with connection:
         request = connection.recv(65536)
