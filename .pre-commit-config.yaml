@@ -1,4 +1,4 @@
-# `pre-commit install` has every commit wait for `make lint`, whose tools are pinned in pyproject.toml and nowhere else.
+# After `pre-commit install`, every commit runs `make lint`. The linters' versions are pinned only in requirements.txt.
 repos:
   - repo: local
     hooks:

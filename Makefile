@@ -1,4 +1,4 @@
-# The commands for a checkout. docs/make.md has the variables STACK, CONTEXT, CLUSTER and ENGINE.
+# The commands for a checkout. docs/make.md explains the variables STACK, CONTEXT, CLUSTER and ENGINE.
 PYTHON := .venv/bin/python
 
 include maintenance/arguments.mk
@@ -7,7 +7,7 @@ help: ## show this list
 	@grep -E '^[a-z0-9-]+:.*## ' Makefile | awk -F ':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
 
 run: .venv/importable ## start the counter on this machine, without Kubernetes (PORT=30180)
-	@# The one waits for the network, the other one computes.
+	@# Run both in parallel: installing packages waits for the network, while building etcd needs the CPU.
 	@$(MAKE) --no-print-directory --jobs=2 .venv/app etcd
 	@$(PYTHON) -m ops.run $${PORT:+--port="$$PORT"}
 
@@ -63,7 +63,7 @@ lint: .venv/installed .venv/wheels ## check format, style, types, spelling, impo
 	@$(PYTHON) -m ruff format --check . && $(PYTHON) -m ruff check . && $(PYTHON) -m mypy && $(PYTHON) -m codespell_lib
 	@.venv/bin/lint-imports --no-logo
 
-# With this, the tests fail if the code reads or writes text in the encoding of the machine's locale.
+# Makes the tests fail if the code reads or writes text without an explicit encoding.
 ENCODINGS := PYTHONWARNDEFAULTENCODING=1
 
 # tests/skipped.py reads these reports.
@@ -134,11 +134,11 @@ LOCKED = app app/backup app/controller infra
 
 requirements: .venv/installed ## pin the packages that pyproject.toml names, with hashes
 	@$(COMPILE) --group=make --output-file=requirements.txt >/dev/null
-	@# The same versions: contributors run what the images do.
+	@# Constrain each folder to the top-level pins, so that contributors run the same versions as the images.
 	@for folder in $(LOCKED); do $(COMPILE) --group=$$(basename $$folder) --constraints=requirements.txt --output-file=$$folder/requirements.txt >/dev/null || exit; done
 	@$(COMPILE) --group=policy_pack --output-file=infra/policy_pack/requirements.txt >/dev/null
 
-# The options that stand for the variables above.
+# Command-line options built from the make variables.
 WHERE := $${STACK:+--stack="$$STACK"} $${CONTEXT:+--context="$$CONTEXT"} $${CLUSTER:+--cluster="$$CLUSTER"}
 ENGINES := $${ENGINE:+--engine="$$ENGINE"}
 HA_COUNTER := $(PYTHON) -m ops.commands $(WHERE)
@@ -148,15 +148,16 @@ AGREED := $(if $(filter 1 yes,$(YES)),--yes)
 
 .PHONY: help run up preview output rotate token status tour down destroy snapshot snapshots export restore replace-member move-member render sbom pulumi-cli lint unit members test e2e model chaos bench soak promtool golden graph pictures dashboard etcd outdated upgrade requirements
 
-# What a failed command has made may be half done: `python3 -m venv`, where Debian's package python3-venv is missing.
+# Delete a target whose recipe failed. For example, `python3 -m venv` leaves an incomplete .venv if Debian's package
+# python3-venv is missing.
 .DELETE_ON_ERROR:
 
-# After an upgrade of Python, or a move of the checkout, it is made again.
+# Recreate .venv after Python was upgraded or the checkout was moved.
 $(if $(shell $(PYTHON) -I maintenance/venv_check.py 2>/dev/null | grep -x outdated),$(eval .PHONY: .venv/bin/python))
 
 .venv/bin/python:
 	@python3 -c 'import sys; sys.version_info >= (3, 11) or sys.exit("Python 3.11 or later is needed; python3 is " + sys.version)'
-	@# As `python3 -m venv --clear .venv`, but Ctrl-C ends it without a traceback.
+	@# Like `python3 -m venv --clear .venv`, but Ctrl-C exits without a traceback.
 	@python3 -c 'from signal import *; import venv; signal(SIGINT, SIG_DFL); venv.main(["--clear", ".venv"])'
 
 # Makes the checkout importable, as an editable install does. The paths are relative, so a second checkout whose .venv
@@ -165,7 +166,7 @@ $(if $(shell $(PYTHON) -I maintenance/venv_check.py 2>/dev/null | grep -x outdat
 	@for packages in .venv/lib/python*/site-packages; do printf '../../../../%s\n' . app infra > "$$packages/checkout.pth"; done
 	@touch $@
 
-# It prints to stderr, because people redirect the output of other targets. `--no-user` overrides their pip.conf.
+# Print to stderr, because users redirect the stdout of other targets. `--no-user` overrides `user = true` in pip.conf.
 INSTALL_WITH_PIP = echo 'installing Python packages into .venv' >&2; $(PYTHON) -m pip install >&2 --quiet --disable-pip-version-check --no-user
 
 .venv/app: app/requirements.txt .venv/bin/python
@@ -177,7 +178,7 @@ INSTALL_WITH_PIP = echo 'installing Python packages into .venv' >&2; $(PYTHON) -
 	@$(UV) pip install --quiet --requirement requirements.txt >&2
 	@touch $@
 
-# Whether all packages have wheels for all systems that pyproject.toml names.
+# Check that all packages have wheels for all systems that pyproject.toml names.
 .venv/wheels: requirements.txt $(LOCKED:=/requirements.txt) infra/policy_pack/requirements.txt pyproject.toml .venv/installed
 	@$(COMPILE) requirements.txt $(LOCKED:=/requirements.txt) >/dev/null
 	@$(COMPILE) infra/policy_pack/requirements.txt >/dev/null

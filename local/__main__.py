@@ -26,7 +26,8 @@ def main() -> int:
     commands.add_parser("status", help="show the daemons, their memory and their logs")
     commands.add_parser("build", help="only build the programs and the base image")
     commands.add_parser("env", help="print the variables by which kubectl, docker and pulumi reach the cluster")
-    # All words after `kubectl` are passed on, options included, because no word can begin with this prefix.
+    # Pass on all arguments after `kubectl`, including options. No argument can begin with NUL, so with that as the
+    # option prefix, argparse treats none of them as an option.
     kubectl = commands.add_parser("kubectl", help="run kubectl against the cluster", prefix_chars="\0", add_help=False)
     kubectl.add_argument("words", nargs=argparse.REMAINDER)
     return parser.run(_run)

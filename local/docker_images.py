@@ -1,4 +1,4 @@
-"""Images that Docker builds and pushes. Unchanged layers come from its cache."""
+"""Building and pushing images with Docker. Unchanged layers come from Docker's cache."""
 
 import os
 from dataclasses import dataclass
@@ -12,8 +12,8 @@ from docker.utils import parse_repository_tag, version_lt
 from ha_counter.errors import CommandError
 from tools.commands import run
 
-# The API of Docker 23, which made buildx the default. Earlier engines have no containerd image store, and keep the
-# classic builder, as their own `docker build` does.
+# The API version of Docker 23, which made buildx the default. Earlier engines have no containerd image store, so we use
+# the classic builder with them, as their own `docker build` does.
 _MIN_BUILDX_API = "1.42"
 
 
@@ -21,7 +21,7 @@ _MIN_BUILDX_API = "1.42"
 class BuiltImage:
     """An image in this machine's Docker engine.
 
-    `name` is REGISTRY/REPOSITORY:TAG. `has_changed`: whether the name belonged to another image before, or to none.
+    `name` is REGISTRY/REPOSITORY:TAG. `has_changed` is true unless the name already referred to this image.
     """
 
     name: str
@@ -34,13 +34,13 @@ class BuiltImage:
         repository = parse_repository_tag(_name_in_docker(self.name))[0]
         return next((str(each) for each in self.image.attrs["RepoDigests"] if each.startswith(f"{repository}@")), None)
 
-    def push(self, login: dict[str, str] | None) -> str:
+    def push(self, credentials: dict[str, str] | None) -> str:
         """Push the layers that the registry lacks, and return the image's digest. Raises CommandError.
 
-        Without `login`, Docker uses the account of `docker login`.
+        If `credentials` is None, Docker uses the credentials from `docker login`.
         """
         try:
-            for event in docker_client().images.push(self.name, stream=True, decode=True, auth_config=login):
+            for event in docker_client().images.push(self.name, stream=True, decode=True, auth_config=credentials):
                 if "error" in event:
                     raise CommandError(f"image {self.name}: the push failed: {event['error']}")
         except docker.errors.APIError as error:
@@ -113,7 +113,8 @@ def _buildx_builder(client: docker.DockerClient) -> str | None:
 
 def _build_with_buildx(builder: str, context: str, options: dict[str, str | None]) -> None:
     """Build an image into the engine. Options without a value are left out. Raises CommandError."""
-    # A provenance attestation holds the time of the build, so every build would get a new digest, and replace all pods.
+    # A provenance attestation contains the build time, so every build would get a new digest and cause a rollout of all
+    # pods.
     command = ["docker", "buildx", "build", f"--builder={builder}", "--provenance=false", "--load", "--progress=plain"]
     try:
         run([*command, *(f"--{key}={value}" for key, value in options.items() if value), context])
@@ -122,7 +123,7 @@ def _build_with_buildx(builder: str, context: str, options: dict[str, str | None
 
 
 def _name_in_docker(name: str) -> str:
-    """Return the image's name as Docker lists it: without the name of Docker's own registry."""
+    """Return the image's name as Docker lists it: without the `docker.io/` prefix."""
     return name.removeprefix("docker.io/")
 
 

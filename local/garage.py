@@ -1,4 +1,4 @@
-"""Garage, an S3-compatible server, with one node. Tests, `make chaos` and `make bench` use it for backup's bucket."""
+"""A single-node Garage, an S3-compatible server. It provides the bucket for tests, `make chaos` and `make bench`."""
 
 import secrets
 import socket
@@ -67,7 +67,7 @@ class Garage:
         )
 
     def start(self) -> None:
-        """Start the server, unless it runs. It has the same address and data as before."""
+        """Start the server if it is not running. After a restart, it has the same address and data as before."""
         if self._process is None:
             with (self._folder / "garage.log").open("ab") as log:
                 self._process = subprocess.Popen(
@@ -82,13 +82,13 @@ class Garage:
         if self._process is not None:
             self._process.terminate()
             with suppress(subprocess.TimeoutExpired):
-                self._process.wait(1)  # it waits for clients that keep their connections open
+                self._process.wait(1)  # only briefly, because Garage waits for idle connections to close
             self._process.kill()
             self._process.wait()
             self._process = None
 
     def run(self, *arguments: str) -> str:
-        """Run a command of `garage`, and return its output."""
+        """Run a `garage` subcommand, and return its output."""
         return run([self._program, f"--config={self._config}", *arguments])
 
     def client(self, prefix: str | None = None) -> S3Store:
@@ -104,7 +104,7 @@ class Garage:
         )
 
     def backup_variables(self) -> dict[str, str]:
-        """Return the environment variables with which backup uses BUCKET."""
+        """Return the environment variables that point the backup service at BUCKET."""
         return {
             "OFFSITE_URL": f"s3://{BUCKET}",
             "OFFSITE_ENDPOINT": self.endpoint,

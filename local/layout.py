@@ -1,4 +1,4 @@
-"""A local cluster's names, folders, addresses and ports, which follow from its name and its number."""
+"""A local cluster's names, folders, addresses and ports, all derived from its name and its index."""
 
 import contextlib
 import json
@@ -33,28 +33,28 @@ class Node:
     """One machine of the cluster: a network namespace and a mount namespace."""
 
     def __init__(self, layout: "Layout", name: str, host: int, pods: int, zone: str = "") -> None:
-        """`host` is the number of the node's address in the cluster's network, and `pods` that of its pods' network."""
+        """`host` is the last octet of the node's address, and `pods` is the third octet of its pod network."""
         self.name = name
         self.zone = zone
         self.netns = f"{layout.name}-{name}"
         self.veth = f"{layout.bridge}-{host}"
         self.address = layout.network[host]
         self.pod_network = IPv4Network(f"{layout.network[pods << 8]}/24")
-        self.folder = layout.state_folder / name  # what lives as long as the cluster
-        self.run_folder = layout.run_folder / name  # what lives as long as the node's processes
+        self.folder = layout.state_folder / name  # kept until the cluster is destroyed
+        self.run_folder = layout.run_folder / name  # kept until the node's processes stop
 
 
 @dataclass
 class Layout:
-    """A cluster's name, its number on this machine, and how many nodes it has; the rest follows."""
+    """A cluster's name, its index on this machine, and its node count. All other attributes derive from these."""
 
     name: str
     index: int
     size: int = DEFAULT_SIZE
 
     def __post_init__(self) -> None:
-        self.state_folder = STATE_ROOT / self.name  # what lives as long as the cluster: API objects, volumes, logs
-        self.run_folder = RUN_ROOT / self.name  # what lives as long as the processes: their sockets
+        self.state_folder = STATE_ROOT / self.name  # API objects, volumes and logs, kept until `destroy`
+        self.run_folder = RUN_ROOT / self.name  # sockets, kept until the processes stop
         # Image layers and pushed images. They make the next `up` fast, so `destroy` keeps them.
         self.cache = cache_root() / "clusters" / self.name
         self.logs = self.state_folder / "logs"
@@ -78,25 +78,25 @@ class Layout:
         ]
         self.api_server = f"https://{self.control_plane.address}:6443"
         self.registry_port = FIRST_REGISTRY_PORT + self.index
-        self.registry = f"localhost:{self.registry_port}"  # its name in image references, as this machine reaches it
-        # Whether 127.0.0.1:NODEPORT of this machine leads into this cluster: only one cluster can have it.
+        self.registry = f"localhost:{self.registry_port}"  # as used in image references on this machine
+        # Whether 127.0.0.1:NODEPORT on this machine is forwarded to this cluster. Only one cluster can have that.
         self.serves_localhost = self.index == 0
 
     @property
     def environment(self) -> dict[str, str]:
-        """The variables by which clients reach the cluster and its Docker engine."""
+        """The environment variables that clients need to reach the cluster and its Docker engine."""
         unproxied = os.environ.get("NO_PROXY") or os.environ.get("no_proxy")
         no_proxy = f"{unproxied},{self.network}" if unproxied else str(self.network)
         return {
             "KUBECONFIG": str(self.kubeconfig),
             "DOCKER_HOST": f"unix://{self.docker_socket}",
-            # Where both are set, Go's programs read the first one, and Python's the second.
+            # If both are set, Go programs read NO_PROXY, and Python programs read no_proxy.
             "NO_PROXY": no_proxy,
             "no_proxy": no_proxy,
         }
 
     def set_environment(self) -> None:
-        """Set the variables of `environment` for this process and all that it starts."""
+        """Set the variables of `environment` for this process and its children."""
         os.environ.update(self.environment)
 
 
@@ -124,7 +124,7 @@ def existing_layout(name: str) -> Layout:
 
 
 def find_or_create(name: str, size: int | None = None) -> Layout:
-    """Return the cluster's layout. A new cluster gets the lowest free number, and `size` nodes.
+    """Return the cluster's layout. A new cluster gets the lowest free index, and `size` nodes.
 
     Raises CommandError if the name is invalid, if there are too many clusters, and if the cluster exists with another
     number of nodes.
@@ -151,7 +151,7 @@ def _check_name(name: str) -> None:
 
 
 def release(layout: Layout) -> None:
-    """Remove the cluster's folders and give its number back."""
+    """Remove the cluster's folders and free its index."""
     # The folder is renamed first, so that a half-deleted cluster is never mistaken for a complete one.
     layout.state_folder.rename(_removed(layout.name))
     _remove_leftovers(layout.name)
@@ -168,13 +168,13 @@ def _remove_leftovers(name: str) -> None:
 
 
 def clusters_locked() -> contextlib.AbstractContextManager[None]:
-    """Lock what all clusters share, for one command at a time. It is never held for long."""
+    """Lock the state that all clusters share. The lock is only held briefly."""
     return locks.held(LOCK_ROOT / "clusters.lock")
 
 
 @contextlib.contextmanager
 def locked(name: str) -> Iterator[None]:
-    """Lock a cluster for one command that changes it. If another command has locked it, say which, and wait.
+    """Lock a cluster for a command that changes it. If another command holds the lock, name that command and wait.
 
     This also finishes an aborted removal of the cluster. Raises CommandError if the name is invalid.
     """

@@ -1,3 +1,3 @@
-"""The upkeep of this repository: its virtual environment, its pinned versions and its diagrams."""
+"""Maintenance tools for this repository: its virtual environment, its pinned versions and its diagrams."""
 
-import tools  # noqa: F401 - imported first, because it prepares every command
+import tools  # noqa: F401 - imported first, so that its exception hook handles a Ctrl-C during other imports

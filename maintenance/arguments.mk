@@ -1,11 +1,12 @@
-# What the Makefile accepts from the command line and the environment.
+# Validation of the Makefile's command line, and filtering of its environment.
 
-# Settings that a shell has for other projects are dropped, except those needed to reach the package index.
+# Drop etcd, pip, Python and uv variables that the shell may have set for other projects, except those needed to reach
+# the package index.
 TO_INDEX := %_INDEX %_INDEX_URL UV_INDEX_% %_FIND_LINKS %_HOST %_PROXY %_CERT %_CERTS %_TLS PIP_USE_% %_KEYRING_PROVIDER %_CONFIG_FILE %_CACHE_DIR %_TIMEOUT %_RETRIES
 unexport $(filter-out $(TO_INDEX) PYTHONUNBUFFERED,$(filter ETCD% PIP_% PYTHON% UV_%,$(.VARIABLES)))
 
-# Make puts what is typed as NAME=value into the environment of the recipes' shells. There "$NAME" is one word, whatever
-# it holds. But make would first expand a `$` in it, if it were not for this line.
+# Make exports each NAME=value argument to the recipes' shells, where "$NAME" is a single word whatever it contains. The
+# override below stops make from first expanding a `$` in the value.
 TYPED := $(foreach name,$(.VARIABLES),$(if $(filter command,$(origin $(name))),$(name)))
 $(foreach name,$(TYPED),$(eval override $(name) := $$(value $(name)))$(eval export $(name)))
 
@@ -14,7 +15,7 @@ $(foreach name,$(TYPED),$(eval override $(name) := $$(value $(name)))$(eval expo
 quoted = '$(subst ','\'',$(1))'
 WORDS := $(foreach word,$(MAKECMDGOALS) $(addsuffix =,$(TYPED)),$(call quoted,$(word)))
 MISTAKES := $(if $(word 2,$(WORDS)),$(shell python3 -I maintenance/make_arguments.py Makefile $(MAKELEVEL) $(WORDS)))
-# So it would with `STACK=$NAME`, if NAME is not set.
+# Reject an empty value, too. It usually comes from `STACK=$NAME` with NAME unset, and would select the default stack.
 ifneq ($(filter down destroy restore replace-member move-member tour,$(MAKECMDGOALS)),)
 MISTAKES += $(foreach name,STACK CONTEXT CLUSTER,$(if $(filter undefined,$(origin $(name)))$(strip $(value $(name))),,$(name) is empty: give it a value, or leave it out for the default.))
 endif

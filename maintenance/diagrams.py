@@ -1,4 +1,4 @@
-"""`make graph`: draw the dev stack's resources, and who reaches whom, with Graphviz. This needs no cluster."""
+"""`make graph`: draw the dev stack's resources, and its network connections, with Graphviz. Needs no cluster."""
 
 import hashlib
 import re
@@ -19,7 +19,7 @@ from ops.stack_config import PROJECT_FOLDER
 from tools import files
 from tools.arguments import Parser
 
-# Background and border of each component. The first entry is for all others.
+# The fill and border color of each component. The first entry is the default.
 COLORS = {
     "": ("#f0f4f8", "#829ab1"),
     "Backup": ("#e6fffa", "#0f766e"),
@@ -56,7 +56,7 @@ def main() -> None:
 
 
 def graphs(listing: Listing) -> dict[str, str]:
-    """Return both diagrams, by name, in Graphviz' language."""
+    """Return the DOT source of both diagrams, by name."""
     return {"resources": resources(listing), "architecture": architecture(listing)}
 
 
@@ -88,11 +88,11 @@ def architecture(listing: Listing) -> str:
     cards = ["clients"]
     arrows: dict[tuple[str, str], list[str]] = defaultdict(list)
     for server, ports in CLIENTS.items():
-        # Everybody can reach `metrics`, so it gets no arrows.
+        # The `metrics` port is open to everyone, so it gets no arrows.
         for port in [each for each in ports if each != "metrics"]:
             for client in ports[port]:
                 arrows[client, server].append(f"{port} {PORTS[server][port]}")
-    for resource in reversed(listing.resources):  # what clients reach comes first
+    for resource in reversed(listing.resources):  # client-facing workloads first
         item, spec = resource.inputs, resource.inputs.get("spec", {})
         match item.get("kind"):
             case "Deployment" | "StatefulSet":
@@ -132,13 +132,13 @@ def _card(key: str, component: str, rows: Iterable[str]) -> str:
 
 
 def _graph(title: str, cards: Sequence[str], arrows: Mapping[tuple[str, str], Sequence[str]]) -> str:
-    """Return a diagram in Graphviz' language. `arrows`: the lines of each arrow's text, by its start and end."""
+    """Return a diagram's DOT source. `arrows` maps each arrow's start and end to the lines of its label."""
     lines = [f'label="{title}\\n "', *cards]
     for (start, end), texts in sorted(arrows.items()):
         label = "".join(f"&nbsp;&nbsp;&nbsp;{text}\\l" for text in texts)
         lines.append(f'"{start}" -> "{end}" [label="{label}"]')
     body = "\n  ".join([STYLE, *lines, ""])
-    # The ID changes with the diagram, so that a test notices if the file in docs/ is old.
+    # The ID is a hash of the diagram, so that a test can detect an outdated file in docs/.
     return f'digraph {{\n  id="{hashlib.sha256(body.encode()).hexdigest()}"{body}}}\n'
 
 

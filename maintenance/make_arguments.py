@@ -10,17 +10,17 @@ from collections.abc import Iterator
 from difflib import get_close_matches
 from pathlib import Path
 
-# The variables that choose the deployment. They are checked in the commands of a parent Makefile, too. Such a Makefile
-# passes on all of its own variables, and may have a `dir` or a `port`.
+# The variables that choose the deployment. When a parent Makefile calls ours, only these are checked for typos, because
+# the parent passes on all of its own variables, which may include a `dir` or a `port`.
 _DEPLOYMENT_VARIABLES = {"STACK", "CONTEXT", "CLUSTER", "ENGINE"}
 
-# From 0 to 1. STAKC and STACKS are as similar to STACK as this, but STAGE is not, and neither is KUBE_CONTEXT to
-# CONTEXT.
+# The similarity, from 0 to 1, at which a name counts as a typo. STAKC and STACKS count as typos of STACK, but STAGE
+# does not, and KUBE_CONTEXT is not a typo of CONTEXT.
 _MIN_SIMILARITY = 0.8
 
 
 def mistakes(makefile: str, words: list[str], *, has_parent: bool) -> Iterator[str]:
-    """Yield a sentence for each target that the Makefile lacks, and for each variable that is nearly one of its own."""
+    """Yield a message for each unknown target, and for each variable that looks like a typo of a known one."""
     targets = re.findall(r"(?m)^([a-z0-9-]+):.* ## ", makefile)
     for target in (word for word in words if not word.endswith("=")):
         if target not in targets and not target.startswith((".venv/", "outdated-", "upgrade-")):

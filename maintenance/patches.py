@@ -1,6 +1,6 @@
 """`make outdated` and `make upgrade` for etcd's image, for Go modules, and for the programs from conda-forge.
 
-They take only new patch versions. A new minor version is another system, so a person has to choose it.
+Only patch releases are applied. A new minor version can change behavior, so you have to choose it yourself.
 """
 
 import json
@@ -33,7 +33,7 @@ HELPERS = {
 }
 # The tests' StatefulSet controller, which should be of Kubernetes' newest minor version.
 NEWEST_KUBERNETES = PROJECT_FOLDER / "tests/control_plane/newest_kubernetes"
-# By the folder of the go.mod.
+# The modules to upgrade, by the folder of their go.mod.
 FAMILIES = {
     etcd_programs.MODULE: ETCD,
     binaries.HELPERS.source: HELPERS,
@@ -42,9 +42,9 @@ FAMILIES = {
 
 
 def images(upgrade: bool) -> None:
-    """Print or upgrade the version of etcd's image: that of its Go module, so that all clusters run the same version.
+    """Print or upgrade the etcd image's version. It follows the Go module, so that all clusters run the same etcd.
 
-    Python's image needs no upgrade, because its tag always leads to the newest patch.
+    The Python image needs no upgrade, because its tag always points to the newest patch release.
     """
     version = _version(etcd_programs.MODULE, *ETCD)
     if upgrade:
@@ -80,9 +80,10 @@ def conda_packages(upgrade: bool) -> None:
 
 
 def _published_pins(names: Collection[str]) -> dict[str, list[Pin]]:
-    """Return the channel's releases of these packages, by name. The newest version's best build is the last one.
+    """Return the channel's releases of these packages, by name. Each list ends with the newest version's best build.
 
-    The best build has the fewest dependencies, because none are installed. For Go, this is the one without C.
+    The best build has the fewest dependencies, because we install no dependencies. For Go, that is the build without
+    cgo.
     """
 
     def unless_other_package(record: dict[str, Any]) -> dict[str, Any] | None:  # all records would take gigabytes
@@ -118,7 +119,10 @@ def go_modules(upgrade: bool) -> None:
 
 
 def upgraded_go_mod(go_mod: str, family: str, before: str, after: str) -> str:
-    """Return a go.mod with another version of a family. Kubernetes' parts have v0.34.4 where Kubernetes has v1.34.4."""
+    """Return a go.mod with a module family changed from version `before` to `after`.
+
+    The major version is ignored, because Kubernetes' libraries have v0.34.4 where Kubernetes has v1.34.4.
+    """
     minor = re.escape(before.partition(".")[2])
     return re.sub(rf"(\b{re.escape(family)}\S* v\d+\.){minor}\b", rf"\g<1>{after.partition('.')[2]}", go_mod)
 

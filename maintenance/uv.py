@@ -1,6 +1,6 @@
-"""Runs uv with pip's settings, which uv does not read: the package index, the proxy, and whom to trust.
+"""Run uv with pip's settings, which uv does not read: the package index, the proxy, CAs and trusted hosts.
 
-This installs the packages that all other modules need, so it uses none of them.
+This module installs the packages that all other modules need, so it uses only the standard library.
 """
 
 import ast
@@ -20,11 +20,11 @@ SETTINGS = {
 def environment(pip_config: str) -> dict[str, str]:
     """Return uv's environment variables for the output of `pip config list`."""
     variables = {}
-    # The last value counts. In this order, that is the one of pip's environment variables (`:env:`).
+    # The last value wins. The reverse sort puts the values from pip's environment variables (`:env:`) last.
     for line in sorted(pip_config.splitlines(), reverse=True):
         name, _, value = line.partition("=")
         if variable := SETTINGS.get(name.rpartition(".")[2]):
-            variables[variable] = " ".join(ast.literal_eval(value).split())  # pip's files have one host a line
+            variables[variable] = " ".join(ast.literal_eval(value).split())  # pip.conf lists one host per line
     return variables
 
 

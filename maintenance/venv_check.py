@@ -1,4 +1,4 @@
-"""Print `outdated` if the virtual environment that runs this was made for another Python, or in another folder."""
+"""Print `outdated` if the current virtual environment was created for another Python version, or has been moved."""
 
 import sys
 import sysconfig
@@ -8,7 +8,8 @@ from pathlib import Path
 def is_outdated() -> bool:
     folder = Path(sys.prefix)
     settings = (folder / "pyvenv.cfg").read_text(encoding="utf-8").splitlines()
-    # Its scripts have the folder in their first line. Other tools than `venv` don't record their command.
+    # A moved environment is broken, because its scripts have the old path in their shebang line. Only `venv` records
+    # its command, so a move goes undetected if another tool created the environment.
     is_moved = any(
         line.startswith("command = ") and not line.endswith((f" {folder}", f" {folder.resolve()}")) for line in settings
     )

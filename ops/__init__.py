@@ -1,3 +1,3 @@
-"""Deployments from a checkout, with `make`: stacks, their clusters and their engines. `cli/` operates a deployment."""
+"""The `make` commands that deploy from a checkout. The commands that operate a deployment are in `cli/`."""
 
-import tools  # noqa: F401 - imported first, because it prepares every command
+import tools  # noqa: F401 - imported first, so that its exception hook handles a Ctrl-C during other imports

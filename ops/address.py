@@ -1,4 +1,4 @@
-"""The address at which this machine reaches the counter from outside its cluster."""
+"""Discovery of an address at which this machine can reach the counter's node port."""
 
 from contextlib import suppress
 
@@ -9,11 +9,12 @@ from tools.kube.kube import Kube
 from tools.waiting import wait_for
 
 TIMEOUT = 30.0
-MAX_NODES = 3  # one is enough, as each leads to all replicas; each node that can't be reached costs seconds
+# Any node forwards to all replicas, so try only a few: each unreachable node adds seconds of waiting.
+MAX_NODES = 3
 
 
 def answering_address(kube: Kube, namespace: str, port: int | str) -> str | None:
-    """Return an address, as in a URL, at which one of the namespace's own pods answers, or None if there is none."""
+    """Return a host, formatted for a URL, at which a pod of this namespace responds, or None if there is none."""
     print("Looking for an address at which this machine reaches the counter ...", flush=True)
     nodes = [f"[{address}]" if ":" in address else address for address in _node_addresses(kube, namespace)]
     session = requests.Session()
@@ -33,7 +34,7 @@ def answering_address(kube: Kube, namespace: str, port: int | str) -> str | None
 
 
 def _node_addresses(kube: Kube, namespace: str) -> list[str]:
-    """Return the addresses of a few nodes. An account that may not list nodes gets them from its pods."""
+    """Return the addresses of a few nodes. Without permission to list nodes, use the pods' host IPs."""
     nodes = kube.list_if_permitted("v1", "Node")
     if nodes is None:
         addresses = {pod["status"].get("hostIP") for pod in kube.list("v1", "Pod", namespace)}

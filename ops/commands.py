@@ -1,4 +1,4 @@
-"""Run a command of `ha-counter` for the deployment of a stack, as the `make` targets do."""
+"""Run a `ha-counter` command against a stack's deployment, as the `make` targets do."""
 
 import argparse
 import contextlib
@@ -24,7 +24,7 @@ def run(where: argparse.Namespace, command: str, words: list[str]) -> None:
     deployment = target.deployment
     flags = [f"--context={deployment.kube.context.name}", f"--namespace={deployment.namespace}"]
     flags += [f"--kubeconfig={deployment.kubeconfig}"] if deployment.kubeconfig else []
-    # One command at a time changes a deployment.
+    # Lock the local cluster during a restore, so that no other command changes the deployment at the same time.
     with cluster.lock(target.layout.name) if target.layout and command == "restore" else contextlib.nullcontext():
         ha_counter([*flags, command, *words], prog_name="ha-counter")
 

@@ -1,4 +1,4 @@
-"""A kind cluster: Kubernetes in Docker containers. It is created, or started, if a stack's own context names one."""
+"""A kind cluster (Kubernetes in Docker), which `make up` creates or starts if the stack file names a kind context."""
 
 import re
 import shutil
@@ -14,16 +14,16 @@ from tools.kube.kube import Kube
 from tools.ports import is_taken
 from tools.waiting import wait_for
 
-# The names of kind's contexts begin with this, and end with the cluster's name.
+# kind names each context with this prefix, followed by the cluster's name.
 KIND_PREFIX = "kind-"
 
 CONFIG = PROJECT_FOLDER / "kind.yaml"
 
 
 def up(context: str, kubeconfig: str) -> None:
-    """Create the context's cluster, or start it if it is stopped. Wait until its API server accepts the user's login.
+    """Create the context's cluster, or start it if it is stopped, and wait until its API server accepts requests.
 
-    Raises CommandError that says what to do.
+    Raises CommandError with advice on how to fix the problem.
     """
     name = context.removeprefix(KIND_PREFIX)
     for program in ("docker", "kind"):
@@ -44,12 +44,12 @@ def up(context: str, kubeconfig: str) -> None:
         if context not in contexts_of(kubeconfig):
             run(["kind", "export", "kubeconfig", *options])
     print(f"Waiting for the API server of the kind cluster {name} ...", flush=True)
-    # An API server that has just started refuses every login until it has loaded its permissions.
+    # An API server that has just started rejects all requests until it has loaded its RBAC rules.
     wait_for(f"the API server of the kind cluster {name} answers", lambda: Kube(context, kubeconfig).kinds("v1"))
 
 
 def _create(options: list[str]) -> None:
-    """Create the cluster that these options of kind's name, and write its context into their kubeconfig."""
+    """Run `kind create cluster` with these options, which also adds the cluster's context to the kubeconfig."""
     for port in re.findall(r"hostPort: (\d+)", CONFIG.read_text(encoding="utf-8")):
         if is_taken(int(port)):
             raise CommandError(
@@ -58,7 +58,7 @@ def _create(options: list[str]) -> None:
             )
     try:
         run_interactive(["kind", "create", "cluster", *options, "--config", str(CONFIG)], "kind failed; see above")
-    except SystemExit:  # Ctrl-C leaves an incomplete cluster, which kind would take for a complete one
-        # In a session of its own, which Ctrl-C does not reach.
+    except SystemExit:  # Ctrl-C leaves an incomplete cluster, which kind would treat as complete
+        # Run the cleanup in a new session, so that a second Ctrl-C does not interrupt it.
         run_interactive(["kind", "delete", "cluster", *options], "kind failed; see above", start_new_session=True)
         raise

@@ -1,4 +1,4 @@
-"""The checks that keep `make up` and `make destroy` away from what other stacks and other people own."""
+"""Checks that stop `make up` and `make destroy` from changing objects that belong to other stacks or users."""
 
 from dataclasses import replace
 
@@ -13,7 +13,7 @@ from ops.target import Target
 
 
 def reject_foreign_objects(target: Target) -> None:
-    """Raise CommandError if objects of others have names that the deployment needs."""
+    """Raise CommandError if the deployment needs a name that someone else's object already has."""
     if problem := describe_foreign_objects(target.kube, target.namespace, target.config["snapshotVolume"]):
         raise CommandError(problem)
 
@@ -22,7 +22,7 @@ def require_ownership(target: Target, engine: BuiltinEngine | PulumiCli) -> None
     """Raise CommandError if another stack owns the namespace."""
     owner = find_owner(target.kube, target.namespace)
     if owner == UNKNOWN_OWNER and isinstance(engine, PulumiCli):
-        # No stack adopts the members' StatefulSet, so only the one that made it has it in its state.
+        # Stacks never adopt the etcd StatefulSet, so only the stack that created it has its UID in the Pulumi state.
         members = target.kube.get(stateful_set(target.namespace))
         if members and (stack := engine.stack_with(members["metadata"]["uid"])):
             owner = f"{PROJECT}/{stack}"

@@ -1,4 +1,4 @@
-"""Checks of `make` before anything is changed: of the config, the account and Docker. The program does the rest."""
+"""Preflight checks of the config, the account's permissions and Docker. The Pulumi program does all other checks."""
 
 import re
 import shlex
@@ -21,12 +21,13 @@ from tools.kube.kube import Kube
 
 
 def check_config(config: StackConfig) -> None:
-    """Have the program read its configuration. Raises CommandError that names all problems.
+    """Validate the config with the Pulumi program's parser. Raises CommandError that lists all problems.
 
-    Only the Pulumi CLI can read environments and secrets. With these, the program checks the values when it runs.
+    Only the Pulumi CLI can read Pulumi environments and encrypted values. If the config uses them, validation is left
+    to the program when it runs.
     """
     encrypted = {key.removeprefix(f"{PROJECT}:") for key, value in config.values.items() if value == ENCRYPTED}
-    if encrypted - SECRET_KEYS:  # for these, any text passes the check
+    if encrypted - SECRET_KEYS:  # SECRET_KEYS accept any text, so the placeholder passes
         return
     pulumi.runtime.set_all_config(dict(config.values))
     try:
@@ -43,7 +44,7 @@ def check_permissions(target: Target) -> None:
 
 
 def check_nodes_answer(config: StackConfig, kube: Kube) -> None:
-    """Raise CommandError if a node with the deployment's pods does not answer, because it can't stop them.
+    """Raise CommandError if pods of the deployment are on an unreachable node, where Kubernetes can't stop them.
 
     Kubernetes notices the loss of a node only after 50 seconds.
     """
@@ -72,14 +73,14 @@ def check_builder(target: Target) -> None:
     all_nodes = target.kube.list_if_permitted("v1", "Node") or []
     nodes = parse_filter(config["nodeSelector"], config["tolerations"]).usable(all_nodes)
     platforms = {config["platform"] or f"linux/{node['status']['nodeInfo']['architecture']}" for node in nodes}
-    # With several, the program asks for the setting `platform`.
+    # If the nodes have different platforms, the Pulumi program tells the user to set `platform`.
     require_builder(platforms.pop() if len(platforms) == 1 else config["platform"] or None)
 
 
 def check_registry(config: StackConfig) -> None:
     """Raise CommandError if images are to be pushed to a registry that the Docker engine can't reach.
 
-    An error from the registry is fine: most registries require a login, and the image may not exist yet.
+    An error from the registry is fine: most registries require credentials, and the image may not exist yet.
     """
     if config["imageDelivery"] != "push":
         return

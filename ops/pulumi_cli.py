@@ -1,4 +1,4 @@
-"""`ENGINE=pulumi`: the real Pulumi CLI, run so that it changes nothing in the checkout and asks no questions.
+"""`ENGINE=pulumi`: the real Pulumi CLI, run so that it changes nothing in the checkout and never prompts.
 
 The state is in a local file backend, one for each context, unless PULUMI_BACKEND_URL names another backend. The CLI
 gets a copy of the stack file, because it writes the backend's salt into that file.
@@ -42,7 +42,7 @@ def path() -> str | None:
 
 
 def install() -> None:
-    """Install the CLI's version that matches the program's packages, and print its path.
+    """Install the CLI version that matches the program's packages, and print its path.
 
     Raises CommandError if that fails.
     """
@@ -82,9 +82,9 @@ class PulumiCli:
         return self._run_quietly("stack", "output", key, "--stack", self.config.stack).strip()
 
     def stack_with(self, uid: str) -> str | None:
-        """Return the stack whose state has the Kubernetes object with this UID, or None if the backend knows none.
+        """Return the stack whose state has the Kubernetes object with this UID, or None if no stack has it.
 
-        This stack is asked first, and then the others that `make` has deployed to its context. Creates nothing.
+        Checks this stack first, then the other stacks that `make` has deployed to the same context. Creates no stack.
         """
         copies = self._backend_folder.glob("Pulumi.*.yaml")
         others = {file.name.removeprefix("Pulumi.").removesuffix(".yaml") for file in copies} - {self.config.stack}
@@ -95,7 +95,7 @@ class PulumiCli:
         return None
 
     def delete_state(self) -> None:
-        """Delete the stack's state, without a change to its cluster."""
+        """Delete the stack's state, without changing its cluster."""
         if (
             self._has_user_backend
             and self._stack_file.exists()
@@ -103,11 +103,13 @@ class PulumiCli:
         ):
             self._run_quietly("stack", "rm", "--force", "--yes", "--preserve-config", "--stack", self.config.stack)
         folder, stack = self._backend_folder, self.config.stack
-        # `pulumi stack rm` would leave backups, which contain keys. The folder also has the state of other stacks.
+        # `pulumi stack rm` would leave backups, which contain private keys. Delete only this stack's files, because the
+        # folder also holds the state of other stacks.
         for kind in ("history", "backups", "locks/organization"):
             shutil.rmtree(folder / ".pulumi" / kind / PROJECT / stack, ignore_errors=True)
         for file in (folder / ".pulumi/stacks" / PROJECT).glob("*"):
-            # Suffixes follow for compression, backups and attributes. Another stack's name may contain ".json", too.
+            # Compressed, backup and attribute files have a suffix after ".json". Split at the last ".json", because
+            # another stack's name may contain it, too.
             if file.name.rpartition(".json")[0] == stack:
                 file.unlink()
         self._stack_file.unlink(missing_ok=True)
@@ -119,7 +121,7 @@ class PulumiCli:
         """
         self._require_backend_and_passphrase()
         self._backend_folder.mkdir(parents=True, exist_ok=True)
-        self._backend_folder.chmod(0o700)  # the state contains keys, and by default its passphrase is empty
+        self._backend_folder.chmod(0o700)  # the state contains private keys, and the default passphrase is empty
         tracked = PROJECT_FOLDER / self._stack_file_name
         original, values = tracked.read_bytes(), read_stack_file(self.config.stack)["config"]
         try:
@@ -134,11 +136,12 @@ class PulumiCli:
             previous.pop("environment", None)  # the user may have removed it from the tracked file
             content = {**previous, **content}
         content["config"] |= {f"{PROJECT}:{key}": value for key, value in self.config.overrides.items()}
-        # In quotes, because Pulumi reads 089 without quotes as 89. Only for its owner, as it may contain a password.
+        # Quote all values, because Pulumi reads an unquoted 089 as 89. Only the owner may read the file, because it may
+        # contain a password.
         files.write(self._stack_file, yaml.safe_dump(content, default_style='"'), mode=0o600)
 
     def _require_backend_and_passphrase(self) -> None:
-        """Raise CommandError if the user made the stack with the CLI, in another backend or with another passphrase."""
+        """Raise CommandError if the user created the stack with a backend or passphrase that `make` does not use."""
         salt = read_stack_file(self.config.stack).get("encryptionsalt")
         if not salt:
             return
@@ -161,7 +164,7 @@ class PulumiCli:
         )
 
     def _is_passphrase_of(self, salt: str) -> bool:
-        """Return whether the CLI accepts our passphrase for a salt. It is asked in a temporary project and backend."""
+        """Return whether the CLI accepts our passphrase for a salt, by trying it in a temporary project and backend."""
         with tempfile.TemporaryDirectory() as name:
             folder = Path(name)
             files.write(folder / "Pulumi.yaml", yaml.safe_dump({"name": PROJECT, "runtime": "python"}))
@@ -176,7 +179,7 @@ class PulumiCli:
         return True
 
     def _belongs_to_backend(self, url: str) -> bool:
-        """Return whether only that backend has the stack, and has not deployed it to another context."""
+        """Return whether the stack exists in the backend at `url` but not in ours, and has no other context there."""
         with suppress(CommandError):
             self._read_state()
             return False
@@ -197,7 +200,7 @@ class PulumiCli:
             self._run_quietly("stack", "init", "--no-select", self.config.stack)
 
     def _recover_killed_run(self) -> None:
-        """Remove the lock of a killed run, and the objects that it created but that are missing in the state.
+        """Clean up after a killed run: remove its lock, and the objects that it created but did not record.
 
         Pulumi would try to create these objects again, and fail because they exist.
         """
@@ -246,7 +249,7 @@ class PulumiCli:
         return False
 
     def _has_stale_lock(self) -> bool:
-        """Return whether our own backend is locked, and only by processes of this machine that have ended."""
+        """Return whether our own backend is locked, and all lock holders are local processes that have exited."""
         folder = self._backend_folder / ".pulumi/locks/organization" / PROJECT / self.config.stack
         locks = [json.loads(file.read_bytes()) for file in folder.glob("*.json")]
         return bool(locks) and all(
@@ -254,7 +257,7 @@ class PulumiCli:
         )
 
     def _read_state(self, stack: str = "", backend: str = "") -> Json:
-        """Return the state of this stack or of another one, in our backend or in the one with that URL."""
+        """Return the state of `stack` from the backend with the URL `backend`. Both default to our own."""
         text = self._run_quietly("stack", "export", "--stack", stack or self.config.stack, backend=backend)
         exported: dict[str, Json | None] = json.loads(text)
         return exported["deployment"] or {}
@@ -267,7 +270,7 @@ class PulumiCli:
     def _backend_folder(self) -> Path:
         """The context's folder, with our own backend and our copies of stack files."""
         folder, context = user_state_root() / "pulumi", self.config["context"]
-        # Previous versions used a context with slashes as a path, even as an absolute one.
+        # Previous versions did not escape slashes in the context name, so it could become a nested or absolute path.
         previous = folder / context
         return previous if (previous / self._stack_file_name).exists() else folder / path_component(context)
 
@@ -297,7 +300,7 @@ class PulumiCli:
 def _login_backend() -> str:
     """Return the URL of the backend that `pulumi login` has chosen, or "" if the user is not logged in.
 
-    `pulumi whoami` would try to log in to Pulumi's cloud then.
+    Reads the CLI's credentials file, because `pulumi whoami` would try to log in to Pulumi Cloud if there is no login.
     """
     folder = os.environ.get("PULUMI_CREDENTIALS_PATH") or os.environ.get("PULUMI_HOME")
     try:
@@ -308,19 +311,19 @@ def _login_backend() -> str:
 
 
 def _fixed_settings(state: Json) -> Json:
-    """Return the settings that a stack was deployed with and can't change, or nothing if it is not deployed."""
+    """Return the immutable settings that a stack was deployed with, or an empty dict if it is not deployed."""
     stashes = [each for each in state.get("resources") or [] if each["urn"].endswith("::fixed-settings")]
     return dict(stashes[0]["outputs"]["output"]) if stashes else {}
 
 
 def _uid_of(resource: Json) -> str | None:
-    """Return the UID of a resource of a state, or None if the resource is not a Kubernetes object."""
+    """Return the UID of a resource in a Pulumi state, or None if the resource is not a Kubernetes object."""
     metadata = resource.get("outputs", {}).get("metadata")
     return metadata.get("uid") if isinstance(metadata, dict) else None
 
 
 def _has_ended(pid: int) -> bool:
-    """Return whether a process has ended, even if its parent has not noticed yet."""
+    """Return whether a process has exited. A zombie counts as exited."""
     try:
         os.kill(pid, 0)
         state = Path("/proc", str(pid), "stat").read_text(encoding="utf-8").rpartition(")")[2].split()[0]

@@ -19,21 +19,21 @@ from ops.engine.program import Json
 from tools import files
 from tools.arguments import Parser
 
-# Texts that PyYAML would not quote, but that kubectl reads as a number or a boolean: 1234e56, 089, 0o17, y and n.
+# Strings that PyYAML would not quote, but that kubectl reads as a number or a boolean: 1234e56, 089, 0o17, y and n.
 _AMBIGUOUS = re.compile(r"[-+]?([0-9_.]+(e[-+]?[0-9]+)?|0[obx][0-9a-f_]+)|[yn]", re.IGNORECASE)
 
-# For objects that outlive a stack. Argo CD and Flux then keep them if they vanish from the manifests, and if the
-# Application or Kustomization is deleted.
+# Annotations for objects that outlive a stack. They make Argo CD and Flux keep an object when it is removed from the
+# manifests, or when the Application or Kustomization is deleted.
 _RETAINED_ANNOTATIONS = {
     "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
     "kustomize.toolkit.fluxcd.io/prune": "disabled",
-    # Otherwise Flux removes the fields that kubectl wrote, such as a request to the controller in its record.
+    # Otherwise Flux removes the fields that kubectl wrote, such as a manual request in the controller's record.
     "kustomize.toolkit.fluxcd.io/ssa": "Merge",
 }
 
 
 class _Dumper(yaml.SafeDumper):
-    """Writes YAML that kubectl reads as it is meant."""
+    """A YAML dumper that quotes strings which kubectl would parse as numbers or booleans."""
 
 
 _Dumper.add_representer(
@@ -45,13 +45,13 @@ _Dumper.add_representer(
 
 
 def as_stream(listing: Listing) -> str:
-    """Return all manifests in one text, in an order in which they can be applied."""
+    """Return all manifests as one YAML stream, in an order in which they can be applied."""
     manifests = [_as_yaml(item) for item in _manifests(listing)]
     return _variable_comments(listing, "".join(manifests)) + "---\n".join(manifests)
 
 
 def as_files(listing: Listing) -> dict[str, str]:
-    """Return a text for each manifest, by file name. They can be applied in the alphabetical order of these names."""
+    """Return each manifest's YAML, by file name. The names sort in an order in which the files can be applied."""
     texts = {}
     for number, item in enumerate(_manifests(listing), start=1):
         text = _as_yaml(item)
@@ -97,7 +97,7 @@ def _run(arguments: argparse.Namespace) -> None:
         raise CommandError(f"{arguments.dir}: is not empty; what is in it would be taken for manifests of this stack")
     config = stack_config.load(arguments.stack, dict(arguments.config))
     listing = list_resources(config)
-    # The program checks these only when it creates a stack.
+    # The Pulumi program validates the volume sizes only when it creates a stack.
     if problems := [*volume_size_problems({key: config[key] for key in ("etcdStorage", "snapshotStorage")})]:
         raise CommandError("\n  ".join(["These settings can't be used:", *problems]))
     if arguments.dir is not None:

@@ -10,7 +10,7 @@ from ops.stack_config import StackConfig
 from tools import files
 from tools.kube.kube import Kube
 
-# The field managers of both engines begin with this: that of ops/engine, and the one that infra/ sets for the CLI.
+# The common prefix of our field managers: the built-in engine's, and the one that infra/ sets for the Pulumi CLI.
 FIELD_MANAGER_PREFIX = "ha-counter"
 
 # Kubernetes creates these in every namespace.
@@ -18,11 +18,11 @@ DEFAULT_OBJECTS = {("ConfigMap", "kube-root-ca.crt"), ("ServiceAccount", "defaul
 
 
 def namespaces(kube: Kube, config: StackConfig) -> list[str]:
-    """Return a deployment's namespaces, in the order of their deletion.
+    """Return a deployment's namespaces, in deletion order.
 
-    The second one, for the NFS server, is included only if a deployment wrote to it or has a volume there, and if
-    neither a record nor members' volumes are there. A namespace with these is the first one of another deployment,
-    whose name also ends in `-nfs`.
+    The NFS server's namespace is included only if a deployment wrote to it or has a volume there. It is left out if it
+    contains a record or member volumes, because it is then the main namespace of another deployment whose name happens
+    to end in `-nfs`.
     """
     namespace = config["namespace"]
     if not config.creates_namespace:
@@ -38,12 +38,12 @@ def namespaces(kube: Kube, config: StackConfig) -> list[str]:
 
 
 def all_namespaces(kube: Kube) -> list[str]:
-    """Return the namespaces with members' volumes. Several stacks may share a cluster, each in its own namespace."""
+    """Return the namespaces with member volumes. Several stacks may share a cluster, each in its own namespace."""
     return sorted({claim["metadata"]["namespace"] for claim in volume_claims(kube, None)})
 
 
 def save_owners(layout: Layout, kube: Kube) -> None:
-    """Save the namespaces with members' volumes, and their owners, because a stopped cluster can't be asked."""
+    """Save the namespaces with member volumes, and their owners, because a stopped cluster can't be queried."""
     owners = {namespace: find_owner(kube, namespace) for namespace in all_namespaces(kube)}
     files.write(layout.state_folder / "deployments.json", json.dumps(owners))
 
@@ -56,7 +56,10 @@ def saved_owners(layout: Layout) -> dict[str, str | None]:
 
 
 def retained_objects(kube: Kube, namespace: str) -> list[Object]:
-    """Return what a deployment may leave in a namespace. Delete it together, as the record describes the volumes."""
+    """Return the objects that a deployment may leave in a namespace.
+
+    Delete them all together, because the record describes the data on the volumes.
+    """
     return [
         *(claim for workload in ("etcd", "nfs", "etcd-backup") for claim in volume_claims(kube, namespace, workload)),
         record_object(namespace),
@@ -64,9 +67,10 @@ def retained_objects(kube: Kube, namespace: str) -> list[Object]:
 
 
 def other_field_managers(kube: Kube, namespace: str) -> list[str]:
-    """Return the field managers of others that created or changed the namespace. If it does not exist, there are none.
+    """Return the namespace's field managers other than ours, or an empty list if the namespace does not exist.
 
-    If there are any, the namespace must not be deleted: the API server does not say which of them created it.
+    A namespace with other field managers must not be deleted, because the API server does not record which manager
+    created it.
     """
     return sorted(
         manager for manager in _field_managers(kube, namespace) if not manager.startswith(FIELD_MANAGER_PREFIX)

@@ -26,12 +26,12 @@ def _run(arguments: argparse.Namespace) -> None:
     images = json.loads(target.engine("", quiet=True).output("images"))
     run([sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", SYFT])
     syft = Path(sys.executable).with_name("syft")
-    # The local cluster's registry has only HTTP. With other registries, Syft still tries HTTPS first.
+    # The local cluster's registry serves only HTTP. With other registries, Syft still tries HTTPS first.
     environment = {**os.environ, "SYFT_REGISTRY_INSECURE_USE_HTTP": "true", "SYFT_CHECK_FOR_APP_UPDATE": "false"}
     arguments.dir.mkdir(parents=True, exist_ok=True)
     for name, source in {**images, "repository": "dir:."}.items():
         file = arguments.dir.absolute() / f"{name}.cdx.json"
-        exclusions = ["--exclude=**/.venv/**", "--exclude=**/.git/**"]  # in the folder, but not in the repository
+        exclusions = ["--exclude=**/.venv/**", "--exclude=**/.git/**"]  # in the checkout, but not tracked by git
         command = [syft, "scan", source, "--quiet", f"--output=cyclonedx-json={file}", *exclusions]
         run(command, env=environment, cwd=PROJECT_FOLDER)
         print(f"{file}: {source}", flush=True)

@@ -31,7 +31,7 @@ _UNKNOWN_COPY = "It is unknown whether the bucket has the newest count."
 
 
 def up(arguments: argparse.Namespace) -> None:
-    """Start the cluster unless the user named its context, deploy the counter, and print its address."""
+    """Deploy the counter, and print its URL. Unless the user passed a context, start the cluster first."""
     target = _checked_target(_start_cluster(arguments))
     engine = target.engine(arguments.engine)
     require_ownership(target, engine)
@@ -40,20 +40,21 @@ def up(arguments: argparse.Namespace) -> None:
     try:
         engine.up()
     except CommandError as error:
-        # The engine's error may name only the members, although these wait for backup before their first start.
+        # The engine's error may name only the members, although the cause may be the backup service, which they wait
+        # for before their first start. So add the problems of the other workloads.
         problems = rollouts.problems(target.kube, target.namespace)
         others = [sentence for sentence in problems if sentence.partition(": ")[0] not in str(error)]
         raise CommandError("\n".join([str(error), *others])) from error
     if target.layout is not None:
         retained.save_owners(target.layout, target.kube)
-    # If their number has changed, the controller adds or removes members one by one.
+    # If `etcdMembers` has changed, the controller adds or removes members one by one.
     cluster_record.wait_until_healthy(target.deployment)
     replicas.wait_until_counting(target.kube, target.namespace)
     print_welcome(target, int(engine.output("nodeport")), engine.output("url"))
 
 
 def _start_cluster(arguments: argparse.Namespace) -> Target:
-    """Start a local cluster, or the kind cluster that the stack's file names. Return the target in any cluster."""
+    """Return the target, after starting its cluster if that is a local one or the stack file's kind cluster."""
     context, cluster_name = cluster_of(arguments)
     if cluster_name:
         if not binaries.helper("coredns").exists():
@@ -73,7 +74,7 @@ def preview(arguments: argparse.Namespace) -> None:
 
 
 def rotate(arguments: argparse.Namespace) -> None:
-    """Replace the certificate authority, and all keys and certificates, without downtime."""
+    """Replace the CA, and all keys and certificates, without downtime."""
     config = _checked_target(target_of(arguments)).config
     if not config.has_tls:
         raise CommandError(f"stack {arguments.stack!r} has no TLS (`etcdTls`), and so no certificates")
@@ -84,10 +85,11 @@ def rotate(arguments: argparse.Namespace) -> None:
 
 
 def rotation_steps(authorities: str) -> list[str]:
-    """Return the values that `etcdAuthorities` gets, one after the other, with a `make up` after each.
+    """Return the successive values of `etcdAuthorities` for a CA rotation. Each value is deployed with `make up`.
 
-    First, all pods trust the new authority, too. Then, the new authority signs their certificates. Last, the old one is
-    no longer trusted. An interrupted rotation repeats the step that it had reached, as pods may not have it yet.
+    First, all pods trust both the old and the new CA. Then the new CA signs their certificates. Finally, the old CA is
+    no longer trusted. An interrupted rotation resumes by deploying its current step again, because that step may not
+    have reached all pods.
     """
     signs, *others = (int(number) for number in authorities.split(","))
     other = others[0] if others else signs + 1
@@ -97,9 +99,10 @@ def rotation_steps(authorities: str) -> list[str]:
 
 
 def down(arguments: argparse.Namespace) -> None:
-    """Delete the deployment, but not its volumes, so that the count stays. Stop a local cluster unless others use it.
+    """Delete the deployment but keep its volumes, and with them the count.
 
-    If possible, a last snapshot is taken first. If only the replicas may know the newest count, the user is asked.
+    Takes a final snapshot first, if possible. Asks for confirmation if the newest count may exist only in the replicas'
+    memory. Stops a local cluster unless other deployments use it.
     """
     target = target_of(arguments, deletes=True)
     if target.layout is not None and not control_plane.api_server_answers(target.layout):
@@ -131,9 +134,10 @@ def _stop_if_unused(layout: Layout, target: Target) -> None:
 
 
 def destroy(arguments: argparse.Namespace) -> None:
-    """Delete the deployment, its namespaces and its volumes. Delete a local cluster, too, unless others use it.
+    """Delete the deployment, its namespaces and its volumes. Also delete a local cluster that no one else uses.
 
-    A namespace that others created or changed stays, but without the volumes. A bucket stays as it is.
+    A namespace that someone else created or changed is kept, and only our volumes in it are deleted. The bucket is
+    never changed.
     """
     target = target_of(arguments, deletes=True)
     if target.layout is None:
@@ -157,7 +161,7 @@ def _bucket_stays(target: Target) -> str:
 
 
 def _describe_copy(target: Target) -> str:
-    """Return how new the copy in the bucket is, because users rely on it when they delete all else."""
+    """Describe how recent the bucket's copy is, because it is all that remains after `make destroy`."""
     with contextlib.suppress(CommandError):
         if offsite := (replicas.status(target.kube, target.namespace)["backup"] or {}).get("offsite"):
             return f"Bucket: {describe_bucket(offsite)}"
@@ -182,7 +186,7 @@ def _destroy_local_cluster(arguments: argparse.Namespace, target: Target, layout
 
 
 def _confirm_deletion(consequence: str, target: Target, *, is_running: bool, yes: bool) -> None:
-    """Print what is deleted, with the counters. Ask the user, unless `yes`. Raises CommandError if the answer is no."""
+    """Show what will be deleted, with the totals, and prompt unless `yes`. Raises CommandError if declined."""
     counters = (
         losses.describe_current(target.deployment)
         if is_running
@@ -198,9 +202,10 @@ def _confirm_deletion(consequence: str, target: Target, *, is_running: bool, yes
 
 
 def _other_namespaces(layout: Layout, target: Target) -> list[str]:
-    """Return the namespaces of other deployments with a count in the local cluster.
+    """Return the namespaces of other deployments that have member volumes in the local cluster.
 
-    Raises CommandError if there are any and the cluster is stopped: then a single deployment can't be deleted.
+    Raises CommandError if there are any and the cluster is stopped, because deleting a single deployment needs a
+    running cluster.
     """
     is_running = control_plane.api_server_answers(layout)
     namespaces = retained.all_namespaces(target.kube) if is_running else retained.saved_owners(layout)
@@ -261,7 +266,7 @@ def output(arguments: argparse.Namespace) -> None:
 
 
 def _check_config(arguments: argparse.Namespace) -> None:
-    """Raise CommandError if the configuration is invalid, before a cluster is started, which may take minutes."""
+    """Raise CommandError if the config is invalid. This runs before the cluster starts, which may take minutes."""
     config = config_of(arguments)
     engine = Target(config, None).engine(arguments.engine, quiet=True)
     unreadable = [key for key, value in config.values.items() if value == ENCRYPTED]
@@ -273,7 +278,7 @@ def _check_config(arguments: argparse.Namespace) -> None:
 
 
 def _checked_target(target: Target) -> Target:
-    """Return the target to deploy to. Raises CommandError if permissions are missing, or others use our names.
+    """Return the target to deploy to. Raises CommandError if permissions are missing, or our object names are taken.
 
     If the members were created without TLS, they continue without it.
     """

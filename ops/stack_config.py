@@ -21,13 +21,13 @@ from tools.folders import path_component, user_state_root
 PROJECT = "ha-counter"
 PROJECT_FOLDER = Path(__file__).parent.parent
 
-# Stands for a value that only the Pulumi CLI can read.
+# Placeholder for a value that only the Pulumi CLI can read.
 ENCRYPTED = "[encrypted]"
 
-# This key stands for all that Pulumi's environments set, if the stack file names any.
+# Placeholder key for the values from Pulumi environments. It is set only if the stack file names an environment.
 ENVIRONMENT = "pulumi:environment"
 
-# All that Pulumi reads in a stack's file: `ProjectStack` in its sdk/go/common/workspace/project.go.
+# The top-level keys that Pulumi reads in a stack file. See `ProjectStack` in its sdk/go/common/workspace/project.go.
 _TOP_LEVEL_KEYS = ("config", "environment", "secretsprovider", "encryptedkey", "encryptionsalt")
 
 
@@ -47,7 +47,7 @@ class StackConfig:
     def state_file(self) -> Path:
         """The file where `ENGINE=local` keeps its state between runs."""
         name, folder = f"{self.stack}@{self['context']}", user_state_root() / "deployments"
-        # Previous versions used the slashes in a context's name as separators of folders.
+        # Previous versions did not escape slashes in the context name, so their files are in subfolders.
         previous = folder / f"{name}.json"
         if previous.exists() or _certificates_file_of(previous).exists():
             return previous
@@ -71,7 +71,7 @@ class StackConfig:
         return self["createNamespace"] != "false"
 
     def locked(self) -> AbstractContextManager[None]:
-        """Lock the stack, so that one run at a time changes it.
+        """Lock the stack, so that only one run at a time can change it.
 
         Otherwise, the objects that another run is still creating would look like those that a killed run has left.
         """
@@ -90,14 +90,14 @@ def load(stack: str, overrides: Mapping[str, str]) -> StackConfig:
 
     Raises CommandError if the stack has no file, or a name that Pulumi rejects. The program itself checks the values.
     """
-    # The name becomes part of files' names, and a label in the cluster.
+    # The name becomes part of file names, and a label value in the cluster.
     if not re.fullmatch(r"[\w.-]{1,100}", stack, re.ASCII):
         raise CommandError(f"stack {stack!r}: a name has up to 100 letters, digits, hyphens, underscores and periods")
     project = _read_yaml(PROJECT_FOLDER / "Pulumi.yaml")
     schema: dict[str, dict[str, Any]] = project.get("config", {})
     defaults = {f"{PROJECT}:{key}": entry["default"] for key, entry in schema.items() if "default" in entry}
     content = read_stack_file(stack)
-    # The others are settings of providers, or of Pulumi itself.
+    # Keys without the project's prefix configure providers or Pulumi itself.
     stack_values = {key: value for key, value in content["config"].items() if key.startswith(f"{PROJECT}:")}
     override_values = {f"{PROJECT}:{key}": value for key, value in overrides.items()}
     for key, value in stack_values.items():
@@ -110,7 +110,7 @@ def load(stack: str, overrides: Mapping[str, str]) -> StackConfig:
 
 
 def read_stack_file(stack: str) -> dict[str, Any]:
-    """Return the content of Pulumi.STACK.yaml. Numbers are strings as they were typed, and all keys have a namespace.
+    """Return the content of Pulumi.STACK.yaml. Numbers stay strings, and every config key gets a namespace prefix.
 
     Raises CommandError if there is no such file, or if a setting in it would be ignored.
     """
@@ -174,12 +174,14 @@ def _parse_setting(text: str) -> tuple[str, str]:
 
 
 class _Loader(yaml.SafeLoader):
-    """Reads YAML as Pulumi does: `<<` merges keys, and a key may appear once, with or without the project's name.
+    """A YAML loader that behaves like Pulumi's: `<<` merges maps, and duplicate keys are an error.
 
-    Only numbers are different: they stay as they were typed, while Pulumi reads 0123456 as 42798.
+    A key counts as the same with or without the project prefix.
+
+    Only numbers differ: this loader keeps them as written, while Pulumi reads 0123456 as 42798.
     """
 
-    # The types that a word without quotes may have, besides a string. The key None stands for any first letter.
+    # The types that an unquoted scalar may have, besides string. The key None matches any first character.
     yaml_implicit_resolvers = {  # noqa: RUF012
         None: [
             ("tag:yaml.org,2002:null", re.compile("(|~|null|Null|NULL)$")),
@@ -212,7 +214,7 @@ def _read_yaml(file: Path) -> dict[str, Any]:
         content: dict[str, Any] = yaml.load(_read_text(file), _Loader) or {}
     except FileNotFoundError as error:
         raise CommandError(f"{file}: no such file; a stack's values live in Pulumi.STACK.yaml") from error
-    except yaml.MarkedYAMLError as error:  # its own text quotes the line, which may have a password or a token
+    except yaml.MarkedYAMLError as error:  # its message quotes the line, which may contain a password or a token
         line = error.problem_mark.line + 1 if error.problem_mark else "?"
         raise CommandError(f"{file}: not YAML in UTF-8: line {line}: {error.problem}") from None
     except (yaml.YAMLError, UnicodeError) as error:

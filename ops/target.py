@@ -27,7 +27,7 @@ _OWN_KIND = f"{KIND_PREFIX}ha-counter"
 class Target:
     """A stack in a cluster.
 
-    `layout` is a local cluster's, or None if `config` has another cluster's context.
+    `layout` describes the local cluster. It is None if `config` names the context of another cluster.
     """
 
     config: StackConfig
@@ -59,7 +59,7 @@ class Target:
 
     @property
     def deployment(self) -> Deployment:
-        """The deployment, for the code of `ha-counter`."""
+        """The deployment, in the form that the `ha-counter` commands take."""
         kubeconfig = str(self.layout.kubeconfig) if self.layout else self.config["kubeconfig"]
         return Deployment(self.kube, self.namespace, kubeconfig)
 
@@ -69,20 +69,21 @@ class Target:
         return Target(replace(self.config, values=values), self.layout)
 
     def complete_command(self, *words: str) -> str:
-        """Return the complete `make` command for this stack and cluster, for people to type."""
+        """Return the complete `make` command for this stack and cluster, to show to the user."""
         cluster = f"CLUSTER={self.layout.name}" if self.layout else f"CONTEXT={self.config['context']}"
         return shlex.join(["make", *words, f"STACK={self.config.stack}", cluster])
 
     def kubectl_command(self, *words: str) -> str:
-        """Return the complete `kubectl` command for this cluster, for people to type."""
+        """Return the complete `kubectl` command for this cluster, to show to the user."""
         if self.layout is not None:
             return shlex.join([".venv/bin/python", "-m", "local", "--cluster", self.layout.name, "kubectl", *words])
         return self.deployment.kubectl_command(*words)
 
     def engine(self, choice: str, *, quiet: bool = False) -> BuiltinEngine | PulumiCli:
-        """Return the engine that the user chose, or the one that made the deployment, or Pulumi's if it is installed.
+        """Return the engine that the user chose, or else a default.
 
-        Unless `quiet`, print which one it is, and why.
+        The default is the Pulumi CLI, unless it is not installed or the built-in engine created the deployment. Unless
+        `quiet`, print the engine, and the reason if it is the built-in one.
         """
         executable = pulumi_cli.path()
         if executable is None and choice == "pulumi":
@@ -113,10 +114,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def cluster_of(arguments: argparse.Namespace) -> tuple[str, str]:
-    """Return the cluster that those options choose: a context of the user's kubeconfig, and a local cluster's name.
+    """Return the kubeconfig context and the local cluster name that the command-line options select.
 
-    One of the two is empty. A context in the stack's file counts only if it is a kind cluster's. People write other
-    contexts there for the Pulumi CLI, and still mean the local cluster if they type neither option.
+    One of the two is empty. The context in the stack file is used only if it is a kind context. Users put other
+    contexts there for the Pulumi CLI, and still expect the local cluster when they pass neither `--context` nor
+    `--cluster`.
     """
     if arguments.context:
         return arguments.context, ""
@@ -137,18 +139,18 @@ def _reject_ambiguous_cluster(stack: str, context: str) -> None:
 
 
 def local_target(stack: str, layout: Layout) -> Target:
-    """Return a stack in a local cluster, which sets some of the stack's values."""
+    """Return the target for a stack in a local cluster, whose context, registry and network override the config."""
     return Target(_local_config(stack, layout.name, layout.registry, str(layout.node_network)), layout)
 
 
 def _local_config(stack: str, cluster_name: str, registry: str = "localhost", node_networks: str = "") -> StackConfig:
-    # The variable KUBECONFIG leads to the cluster.
+    # `kubeconfig` is empty because the environment variable KUBECONFIG points to the cluster's file.
     overrides = {"context": cluster_name, "kubeconfig": "", "registry": registry, "nodeNetworks": node_networks}
     return stack_config.load(stack, overrides)
 
 
 def config_of(arguments: argparse.Namespace) -> StackConfig:
-    """Return the config that those options choose, to check it. Their cluster need not exist yet."""
+    """Return the config that the command-line options select, for validation. The cluster need not exist yet."""
     context, cluster_name = cluster_of(arguments)
     if context:
         return stack_config.load(arguments.stack, {"context": context})
@@ -156,16 +158,18 @@ def config_of(arguments: argparse.Namespace) -> StackConfig:
 
 
 def target_of(arguments: argparse.Namespace, *, deletes: bool = False) -> Target:
-    """Return the target that those options choose. For a local cluster, set the variables by which programs reach it.
+    """Return the target that the command-line options select.
 
-    Raises CommandError if the local cluster does not exist. With `deletes`, for commands that delete something, it is
-    also raised if two clusters may be meant.
+    For a local cluster, also set the environment variables that clients need to reach it. Raises CommandError if the
+    local cluster does not exist. Commands that delete something pass `deletes`, which also makes an ambiguous choice of
+    cluster an error.
     """
     context, cluster_name = cluster_of(arguments)
     if context:
         if deletes and not arguments.context:
             _reject_ambiguous_cluster(arguments.stack, context)
-        # Pulumi's provider and Syft ignore Docker's contexts, which may lead to Colima's engine or to a rootless one.
+        # Pulumi's provider and Syft ignore the Docker context, which may point to Colima or a rootless engine. So pass
+        # the context's socket in DOCKER_HOST.
         if host := ContextAPI.kwargs_from_context().get("base_url"):
             os.environ.setdefault("DOCKER_HOST", host)
         return Target(config_of(arguments), None)

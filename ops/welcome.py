@@ -1,15 +1,16 @@
-"""The end of `make up`: where the counter answers, and a command to try it."""
+"""The final output of `make up`: the counter's URL, and a command to try it."""
 
 from ha_counter.config.clients import EVERYBODY
 from ops.address import answering_address
 from ops.target import Target
 
-# As an argument, a token that ends with a newline would end the headers, and so drop an Idempotency-Key after it.
+# Pass the header on stdin. In an argument, a token with a trailing newline would end the header section early, and a
+# following Idempotency-Key would be dropped.
 CURL_WITH_TOKEN = 'echo "Authorization: Bearer $COUNTER_TOKEN" | curl -H @-'
 
 
 def print_welcome(target: Target, node_port: int, url: str) -> None:
-    """Print how this machine reaches the counter. `url` is the address for clients in the cluster."""
+    """Print how this machine reaches the counter. `url` is the URL for clients inside the cluster."""
     needs_token = target.config["clients"] != EVERYBODY
     curl = CURL_WITH_TOKEN if needs_token else "curl"
     namespace = ("--namespace", target.namespace)

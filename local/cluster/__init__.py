@@ -1,1 +1,1 @@
-"""A real Kubernetes on this machine. What is deployed to it does not belong here."""
+"""The components of the local Kubernetes cluster. Code for the workloads deployed to it does not belong here."""

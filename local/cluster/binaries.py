@@ -1,4 +1,4 @@
-"""The cluster's programs: Kubernetes from conda-forge, etcd as it is deployed, and the helpers in `toolchain/`."""
+"""The cluster's binaries: Kubernetes from conda-forge, our build of etcd, and the helpers in `toolchain/`."""
 
 from pathlib import Path
 
@@ -10,7 +10,8 @@ HELPERS = GoModule(
     "cluster-helpers",
     Path(__file__).parents[1] / "toolchain",
     programs=("./coredns", "./firewall", "./pause", "./provisioner"),
-    # Kubernetes' client is most of their code, and has little to do. Without inlining, it compiles a fifth faster.
+    # The Kubernetes client is most of the helpers' code, and its speed does not matter here. Without inlining, it
+    # compiles a fifth faster.
     flags=("-gcflags=k8s.io/...=-dwarf=false -l",),
 )
 
@@ -21,10 +22,10 @@ def kubernetes(program: str) -> Path:
 
 
 def helper(program: str) -> Path:
-    """Return the path of one of the HELPERS. The name of its folder changes with their source."""
+    """Return the path of one of the HELPERS. Its folder is named after a hash of the helpers' source."""
     return go_module.programs_folder(HELPERS) / program
 
 
 def etcd(program: str) -> Path:
-    """Return the path of one of etcd's programs. The name of its folder changes with their version."""
+    """Return the path of one of etcd's programs. Its folder name changes with the etcd version."""
     return go_module.programs_folder(etcd_programs.module()) / program

@@ -1,7 +1,7 @@
-"""The cluster's certificates: an authority, the API server, and one administrator, as whom all programs act.
+"""The cluster's certificates: a CA, the API server's certificate, and an admin certificate for all components.
 
-The programs run as root on one machine, so accounts with fewer rights would protect nothing. Pods have accounts of
-their own.
+The components run as root on one machine, so accounts with fewer permissions would protect nothing. Pods have their own
+service accounts.
 """
 
 import yaml
@@ -10,13 +10,14 @@ from local.layout import Layout
 from tools import files
 from tools.commands import run
 
-# The command that makes a key and its certificate. They are never renewed, as no test cluster gets ten years old.
+# The command that creates a key and its certificate. Certificates are never renewed, because no test cluster lasts ten
+# years.
 MAKE = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650"
 SIGNED = f"{MAKE} -CA ca.crt -CAkey ca.key -addext basicConstraints=critical,CA:FALSE"
 
 
 def create(layout: Layout) -> None:
-    """Make the certificates, their keys and the kubeconfig, unless they exist."""
+    """Create the certificates, their keys and the kubeconfig, unless they exist."""
     if layout.pki.exists():
         return
     names = ["kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc.cluster.local"]

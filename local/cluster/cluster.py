@@ -1,4 +1,4 @@
-"""The local cluster as a whole: brought up in steps that can be repeated, and taken down without a trace."""
+"""The local cluster's lifecycle: startup in idempotent steps, and a teardown that cleans up the host."""
 
 import contextlib
 import os
@@ -55,7 +55,7 @@ def lock(name: str) -> contextlib.AbstractContextManager[None]:
 
 
 def build() -> None:
-    """Build what takes long and can be used by every cluster: the programs and the Python base image.
+    """Run the slow builds that all clusters share: the binaries and the Python base image.
 
     Raises CommandError that names what failed.
     """
@@ -69,13 +69,13 @@ def build() -> None:
 
 
 def up(name: str, size: int | None = None) -> None:
-    """Start the cluster, or those of its parts that don't run. A new one has `size` nodes, by default three.
+    """Start all cluster components that are not running. A new cluster gets `size` nodes, by default three.
 
     Raises CommandError that names what failed.
     """
     layout = find_or_create(name, size)
     layout.set_environment()
-    _require_room(layout.state_folder)
+    _require_disk_space(layout.state_folder)
     steps = Steps([PACKAGES, KUBERNETES, ETCD, HELPERS, PYTHON, NETWORK, IMAGES, CONTROL_PLANE, NODES])
     with steps.shown(), ThreadPoolExecutor() as executor:
         _install_packages(steps)
@@ -101,7 +101,7 @@ def up(name: str, size: int | None = None) -> None:
 
 
 def down(layout: Layout) -> None:
-    """Stop all of the cluster. Its objects and volumes stay on disk, and `up` goes on with them."""
+    """Stop the whole cluster. Its objects and volumes stay on disk for the next `up`."""
     steps = Steps([PROCESSES, NETWORK])
     with steps.shown():
         with steps.step(PROCESSES):
@@ -114,14 +114,14 @@ def down(layout: Layout) -> None:
 
 
 def destroy(layout: Layout) -> None:
-    """Stop all of the cluster and remove it with its volumes. Only the cache stays."""
+    """Stop the whole cluster, and remove it with its volumes. Only the cache stays."""
     down(layout)
     steps = Steps([FILES])
     with steps.shown(), steps.step(FILES):
         release(layout)
 
 
-def _require_room(folder: Path) -> None:
+def _require_disk_space(folder: Path) -> None:
     """Raise CommandError if the disk is nearly full, because the programs' own errors would not mention it."""
     folder.mkdir(parents=True, exist_ok=True)
     free = shutil.disk_usage(folder).free
@@ -153,8 +153,8 @@ def _get_programs(executor: Executor, steps: Steps) -> tuple[Future[None], Futur
 
 
 def _install_packages(steps: Steps) -> None:
-    """Install Debian's packages. This comes first, so that a machine without them learns it before the long steps."""
-    _require_room(cache_root())
+    """Install the Debian packages. This step comes first, so that a failure shows before the slow steps."""
+    _require_disk_space(cache_root())
     with _build_lock(), steps.step(PACKAGES) as report:
         missing = packages.missing()
         report(f"installing {', '.join(missing)}" if missing else "")
@@ -167,7 +167,7 @@ def _build_python_root(steps: Steps) -> None:
 
 
 def _build_lock() -> contextlib.AbstractContextManager[None]:
-    """Lock what clusters of any name share."""
+    """Lock the packages and the base image, which all clusters share."""
     return locks.held(cache_root() / "build.lock")
 
 
@@ -175,7 +175,7 @@ def _provide_images(layout: Layout, steps: Steps, all_programs: Future[None]) ->
     with steps.step(IMAGES) as report:
         registry.start(layout)
         images.provide(layout, images.base_images(), report)
-        if not all_programs.done():  # use the time, because the deployment can't begin yet
+        if not all_programs.done():  # warm the build cache while the programs are still compiling
             report("building the counter's images")
             images.fill_build_cache()
         all_programs.result()

@@ -1,4 +1,4 @@
-"""The control plane: etcd, the API server, the controllers, DNS, and the provisioner of volumes.
+"""The control plane: etcd, the API server, the controllers, DNS, and the volume provisioner.
 
 They run in a network namespace of their own, so that none of them listens on this machine's addresses.
 """
@@ -23,7 +23,7 @@ CORE_FILE = """\
 }}
 """
 
-# A claim becomes a folder of the node that the scheduler chose for the pod (toolchain/provisioner).
+# Each claim gets a folder on the node that the scheduler chose for the pod (toolchain/provisioner).
 STORAGE_CLASS = {
     "apiVersion": "storage.k8s.io/v1",
     "kind": "StorageClass",
@@ -34,7 +34,7 @@ STORAGE_CLASS = {
 
 
 def start(layout: Layout) -> None:
-    """Start the control plane, unless all of it runs. Raises CommandError if the API server does not answer in time."""
+    """Start the control plane, unless it is running. Raises CommandError if the API server is not ready in time."""
     pki, folder = layout.pki, layout.control_plane.folder
     dns = folder / "Corefile"
     files.write(dns, CORE_FILE.format(kubeconfig=layout.kubeconfig))
@@ -54,7 +54,7 @@ def start(layout: Layout) -> None:
             f"--tls-private-key-file={pki}/kube-apiserver.key",
             f"--kubelet-client-certificate={pki}/admin.crt",
             f"--kubelet-client-key={pki}/admin.key",
-            # By default it would look up the nodes' names in DNS, which knows none of them.
+            # By default, the API server would resolve the node names, which are not in DNS.
             "--kubelet-preferred-address-types=InternalIP",
             "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
             f"--service-account-key-file={pki}/service-account.key",
@@ -66,7 +66,7 @@ def start(layout: Layout) -> None:
             # Without this file, pods can't verify the API server's certificate.
             f"--root-ca-file={pki}/ca.crt",
             f"--service-account-private-key-file={pki}/service-account.key",
-            # The loss of a node is noticed after this time (Kubernetes' default: 40 s), so that tests of it are quick.
+            # Detect a lost node sooner than Kubernetes' default of 40 s, to speed up the tests of node loss.
             "--node-monitor-grace-period=16s",
             "--leader-elect=false",
             f"--flex-volume-plugin-dir={layout.state_folder / 'volume-plugins'}",  # by default in /usr
@@ -74,7 +74,7 @@ def start(layout: Layout) -> None:
         "kube-scheduler": [binaries.kubernetes("kube-scheduler"), kubeconfig, "--leader-elect=false"],
         "provisioner": [binaries.helper("provisioner"), kubeconfig, f"--root={layout.state_folder / 'volumes'}"],
         "coredns": [binaries.helper("coredns"), f"-conf={dns}"],
-        # It needs the name of a node that exists: otherwise it waits half a minute for that node.
+        # kube-proxy needs the name of an existing node. Otherwise it waits half a minute for that node.
         "kube-proxy-localhost": kube_proxy(layout, layout.nodes[0].name),
     }
     daemons.start(layout, programs, prefix=nsenter_command(layout.control_plane))

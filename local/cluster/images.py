@@ -29,7 +29,7 @@ MADE_FROM = "ha-counter.made-from"
 
 @dataclass(frozen=True)
 class BaseImage:
-    """An image to build: its public name, its Dockerfile, and the files that this adds."""
+    """An image to build: its public name, its Dockerfile instructions, and the files that they add."""
 
     name: str
     instructions: tuple[str, ...]
@@ -37,7 +37,7 @@ class BaseImage:
 
     @property
     def made_from(self) -> str:
-        """A text that changes when the files do, because the names of their folders change with the source."""
+        """A fingerprint of the files. It uses their folder names, which change whenever the source does."""
         return " ".join(f"{file.parent.name}/{file.name}" for file in self.files)
 
 
@@ -48,9 +48,9 @@ def dockerfile_image(argument: str) -> str:
 
 
 def build_python_root() -> Path:
-    """Return the tar file of the Python base image's file system. Makes it if it does not exist.
+    """Return the tar file of the Python base image's file system. Builds it if it does not exist.
 
-    Only one process at a time may make it. Raises CommandError with the end of debootstrap's output.
+    Only one process at a time may build it. Raises CommandError with the end of debootstrap's output.
     """
     # The Debian release, at the end of the official image's tag. Our image has that release's own Python.
     release = dockerfile_image("PYTHON_IMAGE").rpartition("-")[2]
@@ -69,11 +69,10 @@ def build_python_root() -> Path:
 
 
 def _resemble_official_python(root: Path) -> None:
-    """Make a folder resemble the official Python image: `python` and `pip` on PATH, and pip may install into the
-    system.
+    """Make a root file system behave like the official Python image.
 
-    The image also gets this machine's certificate authorities and pip settings. If the network requires them here, it
-    also requires them in the containers that build images.
+    `python` and `pip` are on PATH, and pip may install system-wide. The image also gets this machine's CA certificates
+    and pip settings, because the containers that build images use the same network as this machine.
     """
     for name, program in {"python": "python3", "python3": "python3", "pip": "pip3"}.items():
         (root / "usr/local/bin" / name).symlink_to(f"/usr/bin/{program}")
@@ -134,8 +133,9 @@ def _made_from(name: str) -> str | None:
 
 
 def _build_and_push(layout: Layout, image: BaseImage) -> None:
-    """Build and push an image. It gets its public name last, so that an image with that name is always in the registry,
-    too.
+    """Build and push an image.
+
+    The image is tagged with its public name last, so that the tag also proves that the push succeeded.
     """
     with tempfile.TemporaryDirectory() as context:
         for file in image.files:
@@ -150,8 +150,9 @@ def _build_and_push(layout: Layout, image: BaseImage) -> None:
 
 
 def in_registry(registry: str, name: str) -> str:
-    """Return the reference of an image in a registry that mirrors all others: only the host changes. Names of Docker
-    Hub's official images also get the folder `library`.
+    """Return an image's reference in a registry that mirrors all other registries.
+
+    Only the host changes, except that Docker Hub's official images also get the prefix `library/`.
     """
     host, path = docker.auth.resolve_repository_name(name)
     return f"{registry}/{path if '/' in path or host != 'docker.io' else f'library/{path}'}"

@@ -9,9 +9,9 @@ from tools.commands import run
 
 
 def up(layout: Layout) -> None:
-    """Make the network. If any of the cluster's processes run, it is complete already."""
+    """Create the network. If any cluster process is running, the network exists, and only the firewall is checked."""
     if not cgroups.process_ids(layout.cgroup):
-        down(layout)  # remove what an aborted run has made
+        down(layout)  # remove the leftovers of an aborted run
         run(["sh", "-c", "\n".join(["set -e", *_bridge_commands(layout), *_machine_commands(layout)])])
     for rule in _firewall_rules(layout):
         # Insert the rule before all others, because another firewall on this machine may block everything.
@@ -19,11 +19,12 @@ def up(layout: Layout) -> None:
 
 
 def down(layout: Layout) -> None:
-    """Remove what `up` made."""
+    """Remove the firewall rules, links and namespaces that `up` created."""
     for rule in _firewall_rules(layout):
         subprocess.run(f"iptables --wait --delete {rule}", shell=True, capture_output=True)  # it may not be there
     for node in (layout.control_plane, *layout.nodes):
-        # The kernel removes a namespace's links some time after the namespace: too late for a check right after this.
+        # Delete the link explicitly. The kernel removes a deleted namespace's links only after a delay, so a check
+        # right after `down` would still find them.
         if Path("/sys/class/net", node.veth).exists():
             run(["ip", "link", "delete", node.veth])
         if Path("/run/netns", node.netns).exists():
@@ -33,7 +34,7 @@ def down(layout: Layout) -> None:
 
 
 def nsenter_command(node: Node) -> tuple[str, ...]:
-    """Return the beginning of a command that runs in the node's network.
+    """Return the command prefix that runs a program in the node's network namespace.
 
     `ip netns exec` would mount a fresh /sys, which hides the control groups from the kubelet.
     """
@@ -46,7 +47,7 @@ def _bridge_commands(layout: Layout) -> list[str]:
         f"ip link add {bridge} type bridge",
         f"ip address add {layout.gateway}/24 dev {bridge}",
         f"ip link set {bridge} up",
-        # Packets from 127.0.0.1 may leave by it, and answers come back.
+        # Allow packets from 127.0.0.1, and the replies to them, to be routed over the bridge.
         f"echo 1 > /proc/sys/net/ipv4/conf/{bridge}/route_localnet",
         *(f"ip route add {node.pod_network} via {node.address}" for node in layout.nodes),
     ]
@@ -75,11 +76,11 @@ def _machine_commands(layout: Layout) -> list[str]:
 
 
 def _firewall_rules(layout: Layout) -> list[str]:
-    """Return the rules of iptables on this machine, without the option that adds or removes them."""
+    """Return the iptables rules for this machine, without the option that adds or removes them."""
     bridge, port = layout.bridge, layout.registry_port
     rules = [
-        # This machine forwards packets now. Without this rule, other machines in its network could reach pods, which
-        # require no login.
+        # The cluster turns on IP forwarding. Without this rule, other machines on the network could reach the pods,
+        # which require no authentication.
         f"FORWARD ! -i {bridge} -o {bridge} -j DROP",
         f"FORWARD -o {bridge} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT",
         f"FORWARD -i {bridge} -j ACCEPT",

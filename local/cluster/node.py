@@ -1,4 +1,4 @@
-"""A node: a network namespace and a mount namespace with containerd, kubelet, kube-proxy and firewall of its own.
+"""A node: a network namespace and a mount namespace with its own containerd, kubelet, kube-proxy and firewall.
 
 Some flags and settings differ from those of a plain installation, because the nodes share one kernel, one file system
 and one set of control groups. The comments name the reason.
@@ -23,7 +23,7 @@ CNI_PROGRAMS = "/usr/lib/cni"
 
 
 def start(layout: Layout, node: Node) -> None:
-    """Start the node, unless it runs."""
+    """Start the node if it is not running."""
     pods = f"{layout.cgroup}/pods/{node.name}"
     cgroups.create(pods)
     programs: dict[str, list[object]] = {
@@ -63,7 +63,8 @@ def kube_proxy(layout: Layout, name: str) -> list[object]:
 
 def _containerd_config(layout: Layout, node: Node) -> Path:
     folder = node.folder / "containerd"
-    # The registry mirrors all others, so that manifests can name images as in any other cluster.
+    # Use the cluster's registry as a mirror for all registries, so that manifests can name images as in any other
+    # cluster.
     files.write(
         folder / "certs.d/_default/hosts.toml",
         f'[host."http://{layout.gateway}:{layout.registry_port}"]\n  capabilities = ["pull", "resolve"]\n',
@@ -91,7 +92,7 @@ state = "{node.run_folder}/containerd"
 
 [plugins."io.containerd.grpc.v1.cri"]
   sandbox_image = "{PAUSE_IMAGE}"
-  # Some machines don't permit lowering an out-of-memory score below one's own.
+  # Some machines don't let a process set an OOM score lower than its own.
   restrict_oom_score_adj = true
 
   [plugins."io.containerd.grpc.v1.cri".cni]
@@ -121,7 +122,7 @@ def _kubelet_config(layout: Layout, node: Node, pods: str) -> Path:
         "featureGates": {"KubeletInUserNamespace": True},
         "failSwapOn": False,
         # All kubelets share this machine's disk. With the default thresholds, which are percentages, they would evict
-        # pods although there is room.
+        # pods although there is enough free space.
         "evictionHard": {"memory.available": "100Mi", "nodefs.available": "1Gi", "imagefs.available": "1Gi"},
         "imageGCHighThresholdPercent": 100,
         "imageGCLowThresholdPercent": 99,
@@ -132,11 +133,12 @@ def _kubelet_config(layout: Layout, node: Node, pods: str) -> Path:
 
 
 def _program_folder(layout: Layout, node: Node) -> Path:
-    """Return a folder of programs for the kubelet. Its mount(8) mounts NFS with `local/nfs`, as the kernel may have no
-    client.
+    """Return a folder of wrapper programs for the kubelet's PATH.
+
+    The wrapper for mount(8) mounts NFS with `local/nfs`, because the kernel may have no NFS client.
     """
-    # FUSE_LIBRARY_NAME is needed if FUSE 2 is installed, too. MALLOC_ARENA_MAX saves memory: what threads free stays in
-    # their arenas.
+    # FUSE_LIBRARY_NAME is needed if FUSE 2 is installed, too. MALLOC_ARENA_MAX saves memory, because each malloc arena
+    # holds on to the memory that its threads free.
     variables = "FUSE_LIBRARY_NAME=fuse3 MALLOC_ARENA_MAX=2"
     log = daemons.log_file(layout, f"nfs-{node.name}")
     script = f"""\
@@ -147,7 +149,7 @@ exec env {variables} {quote(sys.executable)} -m local.nfs --log={log} "$@"
 """
     folder = node.folder / "programs"
     files.write(folder / "mount", script, mode=0o755)
-    # With systemd's own program, the kubelet would run mounts outside of the cluster's control group, and `down` would
-    # not end their processes.
+    # Make systemd-run fail. With the real one, the kubelet would run mounts outside the cluster's control group, and
+    # `down` would not kill their processes.
     files.write(folder / "systemd-run", "#!/bin/sh\nexit 1\n", mode=0o755)
     return folder

@@ -9,8 +9,9 @@ from tools.ports import answers_ok, is_taken
 
 
 def start(layout: Layout) -> None:
-    """Start both, unless they run. Raises CommandError if they do not answer in time, or if another program uses the
-    port.
+    """Start the Docker engine and the registry if they are not running.
+
+    Raises CommandError if they do not respond in time, or if another program uses the registry's port.
     """
     port = layout.registry_port
     if is_taken(port) and not cgroups.process_ids(daemons.group(layout, "registry")):
@@ -33,12 +34,12 @@ http: {{addr: "127.0.0.1:{port}"}}
             f"--data-root={layout.cache / 'docker'}",
             f"--exec-root={layout.run_folder / 'docker'}",
             f"--pidfile={layout.run_folder / 'docker.pid'}",
-            # Containers that build images join the nodes' bridge, for which this machine forwards already.
+            # Containers that build images join the nodes' bridge, which already has forwarding rules.
             f"--bridge={layout.bridge}",
             f"--fixed-cidr={layout.build_network}",
             "--iptables=false",
             "--ip6tables=false",
-            # With systemd's driver, which it prefers on control groups v2, the parent would have to be a slice.
+            # Docker defaults to the systemd driver on cgroup v2, which would require the parent to be a slice.
             "--exec-opt=native.cgroupdriver=cgroupfs",
             f"--cgroup-parent=/{layout.cgroup}/builds",
             "--log-level=warn",

@@ -1,1 +1,1 @@
-"""This machine: its processes, control groups, packages and disk. Nothing here knows of Kubernetes."""
+"""The host machine: its processes, control groups, packages and disk. This package does not use Kubernetes."""

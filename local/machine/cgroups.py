@@ -1,7 +1,7 @@
-"""Control groups, to find, measure and end all processes of a cluster.
+"""Control groups, to find, measure and kill all processes of a cluster.
 
-A process can leave its parent, its session and its terminal, but not its control group: what runs below the
-cluster's group is the cluster's, and nothing else is. Works on the hierarchies of cgroup v1 and on the one of v2
+A process can leave its parent, its session and its terminal, but not its control group. So the processes below the
+cluster's group are exactly the cluster's processes. Both cgroup v1 and v2 are supported
 (https://docs.kernel.org/admin-guide/cgroup-v1/, https://docs.kernel.org/admin-guide/cgroup-v2.html).
 """
 
@@ -22,7 +22,7 @@ def hierarchies() -> list[Path]:
 
 
 def create(group: str) -> None:
-    """Make the group in every hierarchy, so that processes can run in it, and containers in groups below it."""
+    """Create the group in every hierarchy, so that processes can run in it, and containers in groups below it."""
     for folder in hierarchies():
         for part in Path(group).parts:
             _enable_controllers(folder)
@@ -32,7 +32,7 @@ def create(group: str) -> None:
 
 
 def _enable_controllers(folder: Path) -> None:
-    """Enable all controllers for the groups below. v2 does not do so by itself, and the kubelet needs them."""
+    """Enable all controllers for child groups. The kubelet needs them, and cgroup v2 does not enable them."""
     available = folder / "cgroup.controllers"
     if available.exists():
         for name in available.read_text(encoding="utf-8").split():
@@ -41,9 +41,7 @@ def _enable_controllers(folder: Path) -> None:
 
 
 def _inherit_cpuset(folder: Path) -> None:
-    """Copy the parent's cpuset. In v1, a new one is empty, and nothing can run in it until it names processors and
-    memory nodes.
-    """
+    """Copy the parent's cpuset. In cgroup v1, a new cpuset has no CPUs or memory nodes, so nothing can run in it."""
     for name in ("cpuset.cpus", "cpuset.mems"):
         file = folder / name
         if (
@@ -67,15 +65,16 @@ def memory(group: str) -> int:
     """Return how many bytes of memory the group's processes use (the sum of their proportional set sizes, PSS)."""
     total = 0
     for pid in process_ids(group):
-        with contextlib.suppress(OSError):  # it has ended
+        with contextlib.suppress(OSError):  # the process has exited
             lines = Path(f"/proc/{pid}/smaps_rollup").read_text(encoding="utf-8").splitlines()
             total += sum(int(line.split()[1]) << 10 for line in lines if line.startswith("Pss:"))
     return total
 
 
 def kill(group: str) -> None:
-    """Kill every process in the group, including those that start meanwhile. Raises CommandError if some don't end in
-    time.
+    """Kill every process in the group, including those that start meanwhile.
+
+    Raises CommandError if any process does not exit in time.
     """
 
     def have_ended() -> bool:
@@ -93,7 +92,7 @@ def remove(group: str) -> None:
     for folder in sorted(_folders(group), reverse=True):
         folder.rmdir()
     for root in hierarchies():
-        with contextlib.suppress(OSError):  # another cluster's group is there
+        with contextlib.suppress(OSError):  # the parent still contains another cluster's group
             (root / group).parent.rmdir()
 
 

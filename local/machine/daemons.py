@@ -1,6 +1,6 @@
-"""Long-running programs of the cluster: detached, each in a control group and with a log of its own.
+"""The cluster's daemons. Each runs detached, with its own control group and log file.
 
-They are restarted whenever they exit, because many of them expect that.
+A daemon is restarted whenever it exits, because many of these programs rely on a supervisor to do so.
 """
 
 import shlex
@@ -26,7 +26,7 @@ def log_file(layout: Layout, name: str) -> Path:
 
 
 def require_running(layout: Layout) -> None:
-    """Raise CommandError if the cluster is stopped, because its addresses may then lead to other machines."""
+    """Raise CommandError if the cluster is stopped, because its addresses may then be routed to other machines."""
     if not cgroups.process_ids(layout.cgroup):
         start = f".venv/bin/python -m local --cluster {layout.name} up"
         raise CommandError(f"cluster {layout.name!r} is not up; start it with `{start}`")
@@ -40,10 +40,10 @@ def started(layout: Layout) -> list[str]:
 def start(
     layout: Layout, programs: Mapping[str, Sequence[object]], *, prefix: Sequence[str] = (), mounts: Sequence[str] = ()
 ) -> None:
-    """Start the programs (name -> command) of one machine, unless all of them run.
+    """Start the programs (name -> command) of one machine, unless all of them are running.
 
-    `prefix` begins a command that is to run in the machine's network. `mounts` are shell commands that mount folders.
-    Only these programs see the mounts, which disappear with them.
+    `prefix` is a command prefix that enters the machine's network namespace. `mounts` are shell commands that mount
+    folders. The mounts are visible only to these programs, and disappear when the programs exit.
     """
     groups = [group(layout, name) for name in programs]
     if all(map(cgroups.process_ids, groups)):
@@ -63,8 +63,9 @@ def start(
 
 
 def _restart_loop(layout: Layout, name: str, command: Sequence[object]) -> str:
-    """Return shell code that runs a program in the background, and restarts it when it exits. The shell itself enters
-    the control group, so none of the program's children can start outside of it.
+    """Return shell code that runs a program in the background, and restarts it when it exits.
+
+    The shell itself enters the control group, so none of the program's children can start outside of it.
     """
     entries = " ".join(f"{root / group(layout, name)}/cgroup.procs" for root in cgroups.hierarchies())
     program = shlex.join(map(str, command))

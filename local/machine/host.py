@@ -1,5 +1,6 @@
-"""Settings and folders that clusters change on this machine. They are saved before the first cluster starts, and
-restored when the last one stops.
+"""Settings and folders that clusters change on this machine.
+
+They are saved before the first cluster starts, and restored when the last one stops.
 """
 
 import contextlib
@@ -26,8 +27,8 @@ KUBELET_SETTINGS = (
     "vm/panic_on_oom",
 )
 
-# Folders for which kubelet, containerd, CNI and Docker have no option. Each machine of a cluster gets its own: kubelets
-# that share /var/log/pods delete one another's logs.
+# Folders whose paths are not configurable in kubelet, containerd, CNI or Docker. Each machine of a cluster gets a
+# private copy, because kubelets that share /var/log/pods delete one another's logs.
 FOLDERS = (
     "/etc/docker",
     "/opt/containerd",
@@ -57,9 +58,9 @@ def prepare(layout: Layout) -> None:
 
 
 def restore(layout: Layout) -> None:
-    """Restore everything, unless another cluster runs, which still needs the changes.
+    """Restore the kernel settings and remove the folders, unless another cluster is running and still needs them.
 
-    Removing a folder also removes what is mounted on it, in every mount namespace, and so in those of other clusters.
+    Removing a folder would also remove the mounts on it in every mount namespace, including those of other clusters.
     """
     with clusters_locked():
         if any(layout.run_folder.parent.glob("*/")) or not _saved_settings(layout).exists():
@@ -70,7 +71,7 @@ def restore(layout: Layout) -> None:
         if "/run/netns " in Path("/proc/mounts").read_text(encoding="utf-8") and not any(Path("/run/netns").iterdir()):
             run(["umount", "/run/netns"])
         for folder in FOLDERS:
-            with contextlib.suppress(OSError):  # it is not empty, so others use it
+            with contextlib.suppress(OSError):  # the folder is not empty, so another program uses it
                 Path(folder).rmdir()
         shutil.rmtree(layout.run_folder.parent)
 

@@ -10,7 +10,7 @@ from tools import files
 from tools.commands import run
 from tools.folders import cache_root
 
-# A file or command that exists if the package is installed -> the package.
+# Each key is a file or command that exists if the package is installed. The value is the package's name.
 PACKAGES = {
     "containerd": "containerd",
     "runc": "runc",
@@ -25,8 +25,8 @@ PACKAGES = {
     "openssl": "openssl",
     "fusermount3": "fuse3",  # its library mounts NFS volumes for the nodes
     "curl": "curl",  # for the commands of the tour and the docs
-    "hey": "hey",  # makes the load of the walk-through
-    "wrk": "wrk",  # makes the load of `make bench`
+    "hey": "hey",  # load generator for the walk-through
+    "wrk": "wrk",  # load generator for `make bench`
 }
 
 
@@ -45,7 +45,9 @@ def _marker(package: str) -> Path:
 
 
 def install(packages: list[str]) -> None:
-    """Install the packages with apt, and disable their services, because docker-registry's would let everybody in.
+    """Install the packages with apt, and disable their systemd services.
+
+    Otherwise docker-registry would run as a service without authentication.
 
     Raises CommandError if that is not possible.
     """
@@ -56,11 +58,11 @@ def install(packages: list[str]) -> None:
             f"missing: {', '.join(packages)}; there is no apt-get here to install them. With Docker and kind, `make up "
             "STACK=kind` needs none of them"
         )
-    # Offline, systemctl starts nothing (https://systemd.io/ENVIRONMENT/).
+    # With SYSTEMD_OFFLINE, systemctl starts no services (https://systemd.io/ENVIRONMENT/).
     environment = {**os.environ, "DEBIAN_FRONTEND": "noninteractive", "SYSTEMD_OFFLINE": "1"}
-    # After an interruption, apt refuses to work until dpkg has finished the installation. `apt-get update` may fail,
-    # because if one source does not answer, the others may still have the packages. Updates that this machine runs on
-    # its own may hold dpkg's lock.
+    # After an interruption, apt refuses to work until dpkg has finished the installation. A failure of `apt-get update`
+    # is ignored, because the other sources may still have the packages if one is unreachable. The timeout is for
+    # automatic updates, which may hold dpkg's lock.
     options = "--yes --no-install-recommends --option=DPkg::Lock::Timeout=600"
     script = f"dpkg --configure -a; apt-get update; apt-get install {options} {' '.join(packages)}"
     for package in packages:

@@ -1,1 +1,1 @@
-"""The NFS client of the local cluster's nodes, as a kernel may have none. The server is `app/nfs`."""
+"""A FUSE NFS client for the local cluster's nodes, because the kernel may lack one. The server is `app/nfs`."""

@@ -1,4 +1,4 @@
-"""The program that kubelets run as `mount -t nfs`. It mounts a folder, and leaves a process that serves it."""
+"""The program that kubelets run as `mount -t nfs`. It mounts an export, and leaves a FUSE daemon running."""
 
 import argparse
 import logging
@@ -8,8 +8,8 @@ import sys
 
 NFS_PORT = 2049
 
-# The options of our volumes, with their only values, or None if any value is allowed; nfs(5) explains them. Others
-# would be ignored, so they are rejected.
+# The mount options that our volumes use (see nfs(5)), each with its required value, or None if any value is allowed.
+# Other options are rejected rather than silently ignored.
 SUPPORTED = {"soft": "", "nfsvers": "4.1", "timeo": None, "retrans": None}
 
 
@@ -42,10 +42,10 @@ def _mount(source: str, target: str, words: str) -> None:
     from local.nfs.filesystem import Filesystem
 
     files = Filesystem(host, path, timeout, int(options.get("retrans", 2)), lambda: mfusepy.fuse_get_context()[:2])
-    # This call mounts the folder, then forks. In the process that stays, it returns once the folder is unmounted. All
-    # users have access, because the kernel checks the files' modes.
+    # This call mounts the folder, then forks. In the daemon, it returns once the folder is unmounted. All users may
+    # access the mount, and the kernel enforces the file modes.
     mfusepy.FUSE(files, target, fsname=source, subtype="nfs", allow_other=True, default_permissions=True)
-    os._exit(0)  # at once, because closing the connection could wait for a server that is down
+    os._exit(0)  # skip cleanup, because closing the connection could wait for a server that is down
 
 
 if __name__ == "__main__":

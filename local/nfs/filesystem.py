@@ -1,4 +1,4 @@
-"""The file system that programs see. It passes their requests on to the NFS server.
+"""A FUSE file system that forwards each operation to the NFS server.
 
 Data is on the server's disk when write(2) returns, so fsync(2) has nothing to do.
 """
@@ -22,7 +22,7 @@ T = TypeVar("T")
 
 
 class Filesystem:
-    """The operations, named as libfuse names them. Paths are relative to the mount point, and begin with a slash."""
+    """The FUSE operations, with libfuse's names. Paths are relative to the mount point, and begin with a slash."""
 
     use_ns = True  # times in nanoseconds
 
@@ -36,7 +36,7 @@ class Filesystem:
         self._total_timeout = timeout * attempts
         self._caller = caller
         self._client: Client | None = None
-        self._files: dict[int, tuple[Client, File]] = {}  # those that programs have open
+        self._files: dict[int, tuple[Client, File]] = {}  # open files, by handle
         self._handles = itertools.count(1)
 
     def getattr(self, path: str, _handle: int | None = None) -> dict[str, int]:
@@ -60,7 +60,7 @@ class Filesystem:
         yield from ((entry.name, _mode(entry.info), 0) for entry in entries)
 
     def statfs(self, _path: str) -> dict[str, int]:
-        # nfs-rs reports the space only of the folder that it connects to.
+        # nfs-rs reports disk space only for the folder that it is connected to, so open a separate connection.
         space = self._call(lambda _: self._connect(self._root).fs_stat())
         return {
             "f_bsize": BLOCK,
@@ -93,7 +93,7 @@ class Filesystem:
         self._call(lambda client: client.truncate(self._server_path(path), size))
 
     def create(self, path: str, mode: int, flags: int) -> int:
-        # Not "w": another node may have created it just now, and written to it.
+        # Open for appending, because "w" would truncate a file that another node has just created and written to.
         self._call(lambda client: client.open(self._server_path(path), "ab").close())
         self._hand_over(path, mode)
         return self.open(path, flags)
@@ -111,12 +111,12 @@ class Filesystem:
 
     def release(self, _path: str, handle: int) -> None:
         _, file = self._files.pop(handle, (None, None))
-        with contextlib.suppress(NfsError, OSError):  # it was the last use; a lost session has nothing to close
+        with contextlib.suppress(NfsError, OSError):  # if the session was lost, there is nothing to close
             if file:
                 file.close()
 
     def _open_file(self, client: Client, path: str, handle: int) -> File:
-        """Return the client's open file. The lowest bit of its number says whether it is open for writing."""
+        """Return the open file for a handle, reopening it after a reconnect. The handle's lowest bit means writable."""
         opened_by, file = self._files.get(handle, (None, None))
         if file is None or opened_by is not client:
             file = client.open(self._server_path(path), "r+b" if handle & 1 else "rb")
@@ -128,14 +128,18 @@ class Filesystem:
         return self._root + path.rstrip("/")
 
     def _hand_over(self, path: str, mode: int) -> None:
-        """Give a new file to the caller, if the server allows it. For the server, all requests come from one user."""
+        """Set a new file's mode, and make the caller its owner, if the server allows it.
+
+        This is needed because the server sees all requests as coming from one user.
+        """
         with contextlib.suppress(PermissionError):
             self.chmod(path, mode)
             self.chown(path, *self._caller())
 
     def _change(self, action: Callable[[Client], None], already_done: type[OSError]) -> None:
-        """Like `_call`, for actions that can succeed only once. If a repeated attempt fails with `already_done`, an
-        earlier one succeeded.
+        """Like `_call`, but for actions that are not idempotent.
+
+        If a retry fails with `already_done`, an earlier attempt has succeeded, so the error is ignored.
         """
         attempts = itertools.count()
 
@@ -152,12 +156,12 @@ class Filesystem:
     def _call(self, action: Callable[[Client], T]) -> T:
         """Return the action's result. Raises the server's error, or EIO if it does not answer in time.
 
-        After a restart of the server, nfs-rs's client no longer works, so a new one repeats the action.
+        After a restart of the server, the nfs-rs client no longer works, so the action is retried with a new client.
         """
         deadline = time.monotonic() + self._total_timeout
         while True:
             try:
-                # nfs-rs can't examine the folder that it connects to, so that is the server's root.
+                # nfs-rs can't stat the folder that it is connected to, so connect to the server's root instead.
                 self._client = client = self._client or self._connect("")
                 return action(client)
             except (NfsError, OSError) as error:
@@ -179,8 +183,9 @@ class Filesystem:
 
 
 def _is_answer(error: Exception) -> bool:
-    """Return whether the server answered, and the session is not lost. A stale handle does not count as an answer,
-    because a new look-up by path shows whether the file still exists.
+    """Return whether an error is a final response from the server, rather than a lost connection or session.
+
+    A stale file handle is not final, because a new lookup by path shows whether the file still exists.
     """
     if isinstance(error, TimeoutError | ConnectionError) or not isinstance(error, OSError):
         return False

@@ -1,4 +1,4 @@
-"""`ENGINE=local`: it replaces the Pulumi CLI on machines where the CLI is not installed.
+"""`ENGINE=local`: the built-in engine, which replaces the Pulumi CLI on machines where the CLI is not installed.
 
 Its state file holds only the outputs of the last run and the values that the program stashed. The objects of a stack
 are found by their labels.
@@ -30,10 +30,10 @@ class BuiltinEngine:
     config: StackConfig
 
     def up(self, *, dry_run: bool = False) -> None:
-        """Create or update all resources of the program, and delete the objects that it no longer has.
+        """Create or update all resources of the program, and delete the objects that it no longer defines.
 
-        Raises CommandError that names the resource that failed. All changes before it stay, and the next run continues
-        from there. A dry run prints what would be done to each resource, and fails where a real run would.
+        Raises CommandError that names the resource that failed. Earlier changes are not rolled back, and the next run
+        continues from there. A dry run prints what would be done to each resource, and fails where a real run would.
         """
         config = self.config
         with self.config.locked():
@@ -42,7 +42,8 @@ class BuiltinEngine:
             certificates = CertificateStore(config.certificates_file)
             self._require_known_authority(kube, certificates)
             deployer = Deployer(kube, config.stack, report, self._read_state()["stash"], certificates, dry_run=dry_run)
-            # Pulumi keeps its state in context variables, and `make rotate` runs the program three times.
+            # Use a copy of the context, because Pulumi keeps its state in context variables, and `make rotate` runs the
+            # program three times in one process.
             outputs = copy_context().run(program.run, config, deployer)
             for item in owned_objects(kube, config.stack, config["namespace"]):
                 if describe(item) not in deployer.object_names:
@@ -88,7 +89,7 @@ class BuiltinEngine:
             file.unlink(missing_ok=True)
 
     def _require_known_authority(self, kube: Kube, certificates: CertificateStore) -> None:
-        """Raise CommandError if the pods' keys are on another machine: running pods would not trust new ones."""
+        """Raise CommandError if the stack's CA is on another machine, because running pods would not trust a new CA."""
         stack, context = self.config.stack, self.config["context"]
         secrets = kube.list("v1", "Secret", self.config["namespace"], f"{STACK_LABEL}={stack}")
         authorities = b"".join(b64decode(secret["data"].get("ca.crt", "")) for secret in secrets).decode()

@@ -1,7 +1,7 @@
-"""Keys and certificates, as Pulumi's provider `tls` makes them (https://www.pulumi.com/registry/packages/tls/).
+"""Keys and certificates, as Pulumi's `tls` provider creates them (https://www.pulumi.com/registry/packages/tls/).
 
-Each is saved as soon as it is created, in a file that only its owner can read. If the run fails afterwards, the next
-one must not replace keys that pods already use.
+Each key or certificate is saved as soon as it is created, in a file that only its owner can read. So if a run fails
+later, the next run does not replace keys that pods already use.
 """
 
 import datetime
@@ -29,7 +29,7 @@ Json = dict[str, Any]
 
 
 class CertificateStore:
-    """The saved keys, requests and certificates of a stack, by resource."""
+    """The saved keys, certificate signing requests and certificates of a stack, by resource."""
 
     def __init__(self, file: Path) -> None:
         self._file = file
@@ -55,12 +55,12 @@ class CertificateStore:
         return outputs
 
     def contains_any(self, authorities: str) -> bool:
-        """Return whether `authorities`, a text with certificates, contains a saved one."""
+        """Return whether the PEM bundle `authorities` contains any of the saved certificates."""
         certificates = [entry["outputs"].get("certPem") for entry in self._entries.values()]
         return any(certificate in authorities for certificate in certificates if certificate)
 
     def delete_unused(self) -> None:
-        """Delete the entries that this run did not use. After a complete run of the program, they are not needed."""
+        """Delete the entries that this run did not use. Call this only after a complete run of the program."""
         self._entries = {name: entry for name, entry in self._entries.items() if name in self._requested}
         self._save()
 

@@ -62,7 +62,7 @@ class ChangeReport:
 
 
 def _print(text: str) -> None:
-    # With a single write, because several threads print at the same time.
+    # Include the newline in a single write, because several threads print at the same time.
     print(text.replace(UNKNOWN, _KNOWN_LATER) + "\n", end="", flush=True)
 
 
@@ -79,7 +79,7 @@ def differences(before: Any, after: Any, *, secret: bool = False) -> list[str]: 
 def _fields(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:  # noqa: ANN401 - any JSON value
     """Yield each field's path and value, except for the status and the metadata that the cluster maintains.
 
-    The path of a list's item has the item's name, as containers and variables have one, or else its index.
+    In a path, a list item is identified by its name if it has one, as containers do, and otherwise by its index.
     """
     if isinstance(value, dict) and value:
         for key, item in value.items():

@@ -1,11 +1,11 @@
 """The deployment of each resource that the program registers.
 
-As Pulumi's own engine would with this program, it builds images, creates and updates objects, waits for rollouts, and
-returns the live values as outputs. All objects go to one cluster, whatever provider they name, and an object that can't
-be changed in place is never replaced.
+Like Pulumi's own engine, the deployer builds images, creates and updates objects, waits for rollouts, and returns the
+live values as outputs. Unlike Pulumi's engine, it sends all objects to one cluster regardless of their provider, and
+never replaces an object that can't be updated in place.
 
-In a dry run, it asks the API server what each object would become, and changes nothing in the cluster. Values that only
-a real run can provide, like the address of a new Service, are then unknown to the program.
+In a dry run, the deployer uses server-side dry runs, and changes nothing in the cluster. Values that only a real run
+can provide, like the address of a new Service, are then unknown to the program.
 """
 
 import threading
@@ -61,7 +61,7 @@ class Deployer(ResourceHandler):
         if resource.type == "pulumi:index:Stash":
             return self._update_stash(resource)
         if resource.type == "pulumi:providers:kubernetes" or not resource.options.custom:
-            return {}  # a component is only a group: its children are deployed
+            return {}  # nothing to create: a component only groups its children
         raise CommandError(f"resource {resource.name}: this engine can't make a {resource.type}; use the Pulumi CLI")
 
     def _deploy_object(self, resource: Resource) -> Object:
@@ -83,7 +83,7 @@ class Deployer(ResourceHandler):
                 change.action = "made"
                 live = _plan_new(wanted) if self.dry_run else self.kube.apply(wanted, objects.FIELD_MANAGER)
             else:
-                for hook in options.hooks.before_update:  # only the apply shows whether there is an update
+                for hook in options.hooks.before_update:  # always, because only the apply reveals a change
                     self.call_hook(hook, resource, None, {**before, FIELD_MANAGER_OUTPUT: objects.FIELD_MANAGER})
                 wanted = _keep_ignored_fields(wanted, before, options.ignoreChanges)
                 live = self.kube.apply(wanted, objects.FIELD_MANAGER, dry_run=self.dry_run)
@@ -93,7 +93,7 @@ class Deployer(ResourceHandler):
 
                 def report(state: str) -> None:
                     self.stop_if_failed()
-                    if self.build_lock.locked():  # these pods may wait for others, whose images are still being built
+                    if self.build_lock.locked():  # the pods may depend on pods whose image is still being built
                         self.progress.note()
                     change.report(state)
 
@@ -103,10 +103,10 @@ class Deployer(ResourceHandler):
     def _build_image(self, inputs: Json) -> str:
         """Build an image, and return the reference that pods use.
 
-        A dry run builds it, too, because only the build shows whether the image changes.
+        A dry run also builds the image, because only the build shows whether the image changes.
         """
         name, registry = inputs["imageName"], inputs.get("registry")
-        # One at a time: images share stages, which the next build then finds in the builder's cache.
+        # Build one image at a time, so that the next build finds the shared stages in the builder's cache.
         with self.build_lock, self.change_report.track(f"image {name}") as change:
             self.stop_if_failed()
             change.report("building" if self.dry_run or inputs.get("skipPush") else "building and pushing")
@@ -119,7 +119,7 @@ class Deployer(ResourceHandler):
             return built.push(registry and {"username": registry["username"], "password": registry["password"]})
 
     def _make_certificate(self, resource: Resource) -> Json:
-        """Return the outputs of a key, a request or a certificate. In a dry run, those of a new one are unknown."""
+        """Return the outputs of a key, a request or a certificate. In a dry run, new outputs are unknown."""
         with self.change_report.track(f"{resource.type.rpartition(':')[2]} {resource.name}") as change:
             outputs = self.certificates.find(resource.type, resource.name, resource.inputs)
             if outputs is None:
@@ -146,7 +146,7 @@ class Deployer(ResourceHandler):
 def _must_be_replaced(live: Object) -> bool:
     """Return whether an object is unusable, and has to be deleted before a new one can be created.
 
-    This is so if its deletion has begun, and for a volume whose claim was deleted: it accepts no other claim.
+    That applies to an object that is being deleted, and to a Released volume, which can't be bound to a new claim.
     """
     is_released = live["kind"] == "PersistentVolume" and live.get("status", {}).get("phase") == "Released"
     return is_released or "deletionTimestamp" in live["metadata"]
@@ -155,7 +155,7 @@ def _must_be_replaced(live: Object) -> bool:
 def _keep_ignored_fields(wanted: Object, live: Object, ignored: Iterable[str]) -> Object:
     """Return the wanted object, but with the live values of the fields whose changes the program ignores.
 
-    Of labels and annotations, only those count that this engine has applied.
+    For labels and annotations, only the keys that this engine has applied are included.
     """
     managers = live["metadata"].get("managedFields", [])
     applied: Json = next(
@@ -172,7 +172,7 @@ def _keep_ignored_fields(wanted: Object, live: Object, ignored: Iterable[str]) -
 
 
 def _plan_new(planned: Object) -> Object:
-    """Return a new object as it is known before its creation. A Service's address is unknown until then."""
+    """Return the dry-run result for a new object. A Service's cluster IP is unknown until the Service is created."""
     if planned["kind"] != "Service":
         return planned
     return {**planned, "spec": {"clusterIP": UNKNOWN, **planned["spec"]}}

@@ -15,7 +15,7 @@ from ops.stack_config import PROJECT, StackConfig
 
 @dataclass
 class Listing(ResourceHandler):
-    """All resources, each after those that it depends on, and a description of each variable's value."""
+    """All resources in dependency order, and a description of each variable's value."""
 
     stack: str
     resources: list[Resource] = field(default_factory=list)
@@ -69,8 +69,8 @@ class Listing(ResourceHandler):
 def list_resources(config: StackConfig) -> Listing:
     """List what the program registers for a stack. Raises CommandError with the program's error."""
     listing = Listing(config.stack)
-    # The program must ask no cluster, neither for the namespace's owner nor for a platform. Nothing is built, so any
-    # platform will do.
+    # Keep the program from querying a cluster for the namespace's owner or the nodes' platform. Nothing is built, so
+    # any platform will do.
     offline = {f"{PROJECT}:kubeconfig": "/nonexistent", f"{PROJECT}:platform": config["platform"] or "linux/any"}
     run(replace(config, values={**config.values, **offline}), listing)
     listing.resources.sort(key=lambda resource: (resource.depth, resource.type.rpartition(":")[2], resource.name))

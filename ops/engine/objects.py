@@ -1,8 +1,8 @@
 """The names of a stack's objects, and the labels by which the engine finds them.
 
-The engine labels each object with the stack's name. So it finds the object again, even after an interrupted run, and
-never adopts objects of others, except for those that outlive stacks. Another label holds the depth of the object's
-dependencies: the object is created after them, and deleted before them.
+The engine labels each object with the stack's name. With that label, it finds the object again even after an
+interrupted run, and avoids adopting foreign objects. Only objects that outlive stacks are adopted. A second label holds
+the object's depth in the dependency graph, so that the object is deleted before its dependencies.
 """
 
 import hashlib
@@ -18,15 +18,17 @@ from tools.kube.kube import Kube
 DEPTH_LABEL = "ha-counter/depth"
 FIELD_MANAGER = "ha-counter-deploy"
 
-# Previous versions set this label on objects that outlive their stack. Now these belong to no stack, and get no labels.
+# Previous versions set this label on objects that outlive their stack. Such objects now belong to no stack, and get no
+# labels.
 RETAINED_LABEL = "ha-counter/retained"
 
 
 def named_object(stack: str, type_: str, name: str, inputs: Object) -> Object:
-    """Return a resource's object. If the program gave it no name, it gets a generated one, the same in every run.
+    """Return a resource's Kubernetes object. If the program did not name it, generate a name that is stable.
 
-    A Secret with a new certificate gets a new name, as with Pulumi, which never changes a Secret. So pods are replaced,
-    and use the new certificate. A password does not change the name, because people who see names could test guesses.
+    A Secret with a new certificate gets a new name, as with Pulumi, which never changes a Secret. The new name triggers
+    a rollout, so pods pick up the certificate. Passwords are not hashed into the name, because anyone who can see the
+    name could then test password guesses against it.
     """
     content = json.dumps(inputs["data"], sort_keys=True) if inputs.get("type") == "kubernetes.io/tls" else ""
     digest = hashlib.sha256(f"{stack} {type_} {name}{content}".encode()).hexdigest()[:8]
@@ -50,21 +52,22 @@ def require_ownership(live: Object, stack: str) -> None:
 
 
 def owned_objects(kube: Kube, stack: str, namespace: str) -> list[Object]:
-    """Return all objects of the stack, except those that outlive it, each before the ones that it depends on.
+    """Return the stack's objects in deletion order (dependents first), except those that outlive the stack.
 
     Objects in other namespaces are left out: they may belong to another person's stack of the same name.
     """
-    # An account with only one namespace may list nothing across the cluster.
+    # An account that is restricted to one namespace lacks permission to list objects cluster-wide.
     scope = None if kube.can_i(verb="list", resource="persistentvolumes") else namespace
     live_objects = [
         item
         for item in kube.list_all(scope, f"{STACK_LABEL}={stack}")
-        # Controllers copy labels to the objects that they create, like a Service's to its Endpoints, and delete these.
+        # Skip objects that a Kubernetes controller created and will delete itself. Such objects can inherit our labels,
+        # as Endpoints do from their Service.
         if any(entry["manager"] == FIELD_MANAGER for entry in item["metadata"].get("managedFields", []))
         and RETAINED_LABEL not in item["metadata"]["labels"]
         and _namespace_of(item) in (namespace, f"{namespace}-nfs")
     ]
-    # Objects of a previous version have no label for the depth, and are sorted by age.
+    # Objects from a previous version have no depth label, and are sorted by age.
     return sorted(
         live_objects,
         key=lambda item: (int(item["metadata"]["labels"].get(DEPTH_LABEL, 0)), item["metadata"]["creationTimestamp"]),
@@ -73,7 +76,7 @@ def owned_objects(kube: Kube, stack: str, namespace: str) -> list[Object]:
 
 
 def _namespace_of(item: Object) -> str:
-    """Return an object's namespace. For a volume, that is its claim's, and for a namespace, its own name."""
+    """Return an object's namespace. A volume has its claim's namespace, and a Namespace has its own name."""
     metadata = item["metadata"]
     claim = item.get("spec", {}).get("claimRef", {})
     return str(metadata.get("namespace") or claim.get("namespace") or metadata["name"])

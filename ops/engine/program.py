@@ -1,4 +1,4 @@
-"""Runs of the unmodified program under Pulumi's own Python runtime, with an engine of ours behind it.
+"""A runner for the unmodified Pulumi program, which uses Pulumi's Python runtime with our own engine.
 
 The runtime determines the order: it registers a resource as soon as all its inputs are known.
 """
@@ -46,7 +46,7 @@ class Resource:
 
     Attributes:
         inputs: The properties that the program sets.
-        depth: Greater than that of all resources that it depends on.
+        depth: The depth in the dependency graph, which is greater than the depth of every dependency.
         options: The runtime's request, with the resource's options.
     """
 
@@ -74,11 +74,11 @@ class ResourceHandler(ABC):
 
     @abstractmethod
     def make(self, resource: Resource) -> Json:
-        """Make the resource, and return its outputs."""
+        """Create or update the resource, and return its outputs."""
 
     @contextlib.contextmanager
     def stop_on_error(self) -> Iterator[None]:
-        """Have an error in the block stop the work in all threads."""
+        """Record an error raised in the block, so that `stop_if_failed` stops the other threads."""
         try:
             yield
         except Exception as error:
@@ -86,14 +86,14 @@ class ResourceHandler(ABC):
             raise
 
     def stop_if_failed(self) -> None:
-        """Raise the first failure, if there is one. Long work calls this regularly, so that a failed run ends soon."""
+        """Raise the first failure, if there is one. Slow operations call this regularly to end a failed run early."""
         if self.failure:
             raise self.failure
 
     def call_hook(self, name: str, resource: Resource, before: Json | None, live: Json | None = None) -> None:
         """Call a hook of the program with a resource's new inputs, before they are applied.
 
-        `before` are the resource's previous inputs, and `live` are its outputs until now.
+        `before` holds the resource's previous inputs, and `live` holds its current outputs.
 
         In a dry run, the hook is called only if it is meant for dry runs, too. Raises CommandError if the hook fails.
         """
@@ -111,7 +111,7 @@ class ResourceHandler(ABC):
 
 
 def run(config: StackConfig, handler: ResourceHandler) -> Mapping[str, object]:
-    """Run the program, and return its exports. In a dry run, none are returned if one of them is unknown.
+    """Run the program, and return its exports. In a dry run, the result is empty if any export is unknown.
 
     Raises CommandError with the resource that failed, or with the program's own error message. Exceptions that show a
     bug in the program are raised unchanged.
@@ -119,7 +119,7 @@ def run(config: StackConfig, handler: ResourceHandler) -> Mapping[str, object]:
     if ENVIRONMENT in config.values:
         raise CommandError(f"Pulumi.{config.stack}.yaml has an `environment`, which only the Pulumi CLI can read")
     pulumi.runtime.set_all_config(dict(config.values))
-    # Ctrl-C must also end the build of an image, which may take minutes.
+    # Ctrl-C must also interrupt an image build, which may take minutes.
     previous_sigint_handler = signal.signal(signal.SIGINT, exit_on_interrupt)
     try:
         # The program runs in its own folder, as the real engine runs it.
@@ -141,8 +141,9 @@ async def _run(config: StackConfig, handler: ResourceHandler) -> Mapping[str, ob
     set_mocks(monitor.mocks, project=PROJECT, stack=config.stack, preview=handler.dry_run, monitor=monitor)
     # There is no CLI that the program could ask for its version. Without an engine, the program's logs go to stderr.
     SETTINGS.engine = None
-    # Start the server that receives calls of hooks. The runtime would start it with the first hook, and start another
-    # one if a second hook came meanwhile. gRPC crashes if the program exits before a server has started.
+    # Start the gRPC server for hook callbacks now. Otherwise the runtime would start it for the first hook, and start a
+    # second server if another hook were registered meanwhile. gRPC crashes if the program exits while a server is still
+    # starting.
     await _get_callbacks()
 
     def program() -> None:
@@ -160,10 +161,10 @@ class _Monitor(MockMonitor):
     """Stands in for the engine to which Pulumi's runtime sends its requests."""
 
     def __init__(self, handler: ResourceHandler) -> None:
-        super().__init__(mocks=None)  # type: ignore[arg-type]  # mocks only answer calls of providers' functions
+        super().__init__(mocks=None)  # type: ignore[arg-type]  # only provider function calls need mocks
         self._handler = handler
         self._depths: dict[str, int] = {}  # by URN
-        self._transforms: dict[str, list[Callback]] = {}  # by URN, with those of the ancestors
+        self._transforms: dict[str, list[Callback]] = {}  # by URN, including inherited transforms
 
     def RegisterResource(self, request: RegisterResourceRequest) -> RegisterResourceResponse:  # noqa: N802
         urn = self.make_urn(request.parent, request.type, request.name)
@@ -184,7 +185,7 @@ class _Monitor(MockMonitor):
         return super().RegisterResourceHook(request)  # type: ignore[no-untyped-call]
 
     def _transform(self, urn: str, request: RegisterResourceRequest) -> None:
-        """Let a resource's transforms, and then its ancestors', change its inputs and the changes that it ignores."""
+        """Apply a resource's transforms, then its ancestors'. They may change its inputs and `ignore_changes`."""
         self._transforms[urn] = [*request.transforms, *self._transforms.get(request.parent, [])]
         for transform in self._transforms[urn]:
             arguments = TransformRequest(type=request.type, name=request.name, custom=request.custom)
@@ -204,7 +205,7 @@ def _call_program(callback: Callback, request: Message) -> bytes:
 
 
 def _with_outputs(value: Any) -> Any:  # noqa: ANN401 - any JSON value
-    """Return a value as Pulumi's engine passes it to a transform: with Outputs for all that is secret or unknown."""
+    """Return a value as Pulumi's engine passes it to a transform: with secrets and unknowns wrapped in Outputs."""
     if is_rpc_secret(value):
         return {_special_sig_key: _special_output_value_sig, "value": _to_json(value), "secret": True}
     if isinstance(value, dict):

@@ -1,4 +1,4 @@
-"""The wait for a workload's rollout."""
+"""Waiting for a workload's rollout to complete."""
 
 import time
 from collections.abc import Callable
@@ -16,7 +16,7 @@ POLL_INTERVAL = 0.3
 class Progress:
     """The time of a deployment's last progress.
 
-    All of its workloads share one, because the pods of one may wait for those of another.
+    All workloads share one instance, because the pods of one workload may be waiting for another workload.
     """
 
     def __init__(self) -> None:
@@ -48,7 +48,8 @@ def wait(kube: Kube, item: Object, report: Callable[[str], None], progress: Prog
             return
         ready, idle = rollouts.ready_pods(live), progress.idle
         state = rollouts.describe_progress(live)
-        # A pod that gets ready again is no progress. There are many events, so they are read only if it takes long.
+        # Only a new maximum of ready pods counts as progress, so a flapping pod does not. An image pull also counts,
+        # but checking for one lists many events, so that check starts only after half the timeout.
         if ready > max_ready or (idle > TIMEOUT / 2 and rollouts.is_pulling(kube, live)):
             max_ready = max(ready, max_ready)
             progress.note()

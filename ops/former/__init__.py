@@ -1,1 +1,1 @@
-"""The commands that the first release documented as `python -m local.NAME`. They call today's."""
+"""Compatibility wrappers for the commands that the first release documented as `python -m local.NAME`."""

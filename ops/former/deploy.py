@@ -1,4 +1,4 @@
-"""`python -m local.deploy up --dry-run`, which is `make preview ENGINE=local`."""
+"""`python -m local.deploy up --dry-run`: the former name of `make preview ENGINE=local`."""
 
 import sys
 

@@ -7,7 +7,7 @@ from tests.ops.engine.small_programs import CLUSTER, IMAGE, error_of
 
 NAME = "registry.example.com/web:test"
 
-# Docker's CLI with buildx, in the context `colima`. It handles only the build that `build_args` describes.
+# A fake Docker CLI with buildx, in the context `colima`. It handles only the build that `build_args` describes.
 DOCKER = """
 case "$*" in
   "context show") echo colima ;;
@@ -29,7 +29,7 @@ def build_args(tmp_path):
 
 @pytest.fixture
 def cli(engine, install, tmp_path, monkeypatch):
-    """Return the file of Docker's CLI, and make the engine one of Docker 29 with the containerd image store."""
+    """Install the fake Docker CLI and return its path. The engine acts as Docker 29 with the containerd store."""
     engine.api_version, engine.has_containerd_store = "1.52", True
     monkeypatch.setenv("FOLDER", str(tmp_path.resolve()))
     return install("docker", DOCKER)

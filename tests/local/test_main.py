@@ -13,7 +13,7 @@ from tests.local.conftest import is_reserved
 
 @pytest.fixture
 def command(monkeypatch):
-    """Run the program with these arguments, and return its exit code."""
+    """Return a function that runs `python -m local` with the given arguments, and returns the exit code."""
     monkeypatch.setattr(cluster, "require_linux_root", lambda: None)
 
     def run(*words):

@@ -1,3 +1,3 @@
-"""Fixtures for all tests of commands."""
+"""The fixtures that all command tests share."""
 
 from tests.command_fixtures import *  # noqa: F403

@@ -1,4 +1,4 @@
-"""Clusters in memory, for the checks before a deployment."""
+"""In-memory clusters for testing the preflight checks."""
 
 import pulumi
 import pytest
@@ -40,7 +40,7 @@ def cluster(*objects):
 
 
 def dev(**values):
-    """Return the configuration of the dev stack with other values."""
+    """Return the configuration of the dev stack, with these values overridden."""
     return stack_config.load("dev", {"registry": "localhost:5001", **values})
 
 
@@ -57,7 +57,7 @@ def check_cluster(config, kube):
 
 
 def problems(config, kube):
-    """Return the problems in the error with which a cluster is rejected: all its lines but the first."""
+    """Expect the cluster to be rejected, and return the listed problems: all lines of the error but the first."""
     with pytest.raises(pulumi.RunError) as error:
         check_cluster(config, kube)
     return [line.strip() for line in str(error.value).splitlines()[1:]]

@@ -1,3 +1,3 @@
-"""The fixtures that all tests of commands share."""
+"""The fixtures that all command tests share."""
 
 from tests.command_fixtures import *  # noqa: F403

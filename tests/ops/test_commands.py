@@ -1,4 +1,4 @@
-"""The `make` targets that call `ha-counter`. tests/cli has the commands themselves."""
+"""The `make` targets that call `ha-counter`. The commands themselves are tested in tests/cli."""
 
 import sys
 from unittest.mock import Mock

@@ -1,4 +1,4 @@
-"""`make up` with a stack whose own context is kind's. tests/real_programs has the tests that run kind."""
+"""`make up` with a stack whose file names a kind context. The tests that run kind are in tests/real_programs."""
 
 import pytest
 

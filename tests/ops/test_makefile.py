@@ -10,10 +10,10 @@ from tests.docs.makefile import TARGETS, VARIABLES
 
 MAKEFILE = Path(__file__).parents[2] / "Makefile"
 
-# Each word has a §, so that a test finds all words into which a shell or make might split this text.
+# Each word contains a §, so that the test can find every piece if a shell or make splits this text.
 SPECIAL_CHARACTERS = """§ §"old" '§' §$HOME §$o§ `§` §\\ #§ §;§ *§ (§\n§"""
 
-# Variables that make itself reads, or a test in its environment.
+# Variables that are not passed as arguments: make reads them itself, or a test reads them from the environment.
 NOT_FOR_PROGRAMS = {"ALL", "YES", "EMPTY", "ONLY", "CONNECTIONS"}
 
 
@@ -28,7 +28,7 @@ def test_make_variable_reaches_programs_as_one_word(tmp_path):
 
 
 def test_checkout_with_linked_venv_imports_own_code(tmp_path):
-    """The tests of upgrades run earlier releases like this."""
+    """The upgrade tests run earlier releases from a checkout whose .venv is a symlink."""
     (tmp_path / ".venv").symlink_to(MAKEFILE.with_name(".venv"))
     files = [tmp_path / name for name in ("app/counter.py", "infra/ha_counter.py", "tools.py")]
     for file in files:
@@ -158,7 +158,7 @@ def link_makefile(folder):
 
 
 def program_arguments(folder, targets, values):
-    """Return all arguments of the programs of these targets."""
+    """Run these targets, and return all arguments that their recipes pass to Python."""
     done = run_with_fake_python(folder, ["make", *targets, *(f"{name}={value}" for name, value in values.items())])
     assert done.returncode == 0, done.stderr
     return (folder / "words").read_text().split("\0")

@@ -33,7 +33,7 @@ def test_pulumi_environment_is_left_to_the_cli():
         list_resources(config)
 
 
-# Errors of Docker's engine (20.10 and 28) for a registry that it can't reach.
+# The errors that Docker Engine 20.10 and 28 return for an unreachable registry.
 REFUSED = 'Get "http://localhost:5001/v2/": dial tcp 127.0.0.1:5001: connect: connection refused'
 TIMED_OUT = 'Get "https://10.0.0.1/v2/": context deadline exceeded (Client.Timeout exceeded while awaiting headers)'
 

@@ -1,4 +1,4 @@
-"""The parts of the wrapper around the Pulumi CLI that don't run it. tests/real_programs has the others."""
+"""Tests of the Pulumi CLI wrapper that don't run the CLI. The tests that do are in tests/real_programs."""
 
 import sys
 from unittest.mock import Mock
@@ -12,7 +12,7 @@ from ops.pulumi_cli import PulumiCli
 
 
 def test_state_is_deleted_whatever_its_suffix(home, monkeypatch):
-    """CLI 3.260 writes these files with PULUMI_DIY_BACKEND_ZSTD, which the CLI of tests/real_programs does not know."""
+    """CLI 3.260 writes these files if PULUMI_DIY_BACKEND_ZSTD is set. The CLI in tests/real_programs can't."""
     monkeypatch.delenv("PULUMI_BACKEND_URL", raising=False)
     folder = home / ".local/state/ha-counter/pulumi/test/.pulumi/stacks/ha-counter"
     folder.mkdir(parents=True)

@@ -52,7 +52,7 @@ def test_objects_are_written_after_their_dependencies(listing_of_dev):
     ],
 )
 def test_exactly_the_used_variables_are_explained(stack, overrides):
-    """This includes variables in values that the program shortens, like images' IDs."""
+    """Variables must also survive in values that the program truncates, like image IDs."""
     text = rendered(stack, overrides)
 
     comments = [line for line in text.splitlines() if line.startswith("# $")]
@@ -89,7 +89,7 @@ def test_argo_and_flux_keep_exactly_retained_objects(volume, of_snapshots):
     [
         ({}, "etcd-snapshots"),
         ({"namespace": "other"}, "etcd-snapshots-other"),
-        # As in a stack, so that two deployments with one export don't both get a volume.
+        # Named after the export, as in a real deployment, so that two deployments can't both get a volume for it.
         (
             {"namespace": "other", "snapshotVolume": "export", "snapshotExport": "nas.example.com:/a/b"},
             "etcd-snapshots-nas-example-com-662b7b62",

@@ -1,4 +1,4 @@
-"""`make up`, `down` and related commands, with an engine that does nothing, and clusters in memory."""
+"""`make up`, `down` and related commands, with a no-op engine and in-memory clusters."""
 
 import io
 import json
@@ -43,7 +43,7 @@ def command(monkeypatch):
 
 @pytest.fixture
 def engine(monkeypatch):
-    """Have the built-in engine do nothing, and return the list of its calls. All checks of clusters succeed."""
+    """Stub out the built-in engine and the config and Docker checks. Return the list of engine calls."""
     calls = []
     monkeypatch.setattr(preflight, "check_config", lambda _config: None)
     monkeypatch.setattr(preflight, "check_registry", lambda _config: None)
@@ -57,7 +57,7 @@ def engine(monkeypatch):
 
 @pytest.fixture
 def kube(monkeypatch):
-    """Return the cluster to which all contexts lead. It has both namespaces of a deployment, and another one."""
+    """Return the cluster that every context points to. It has a deployment's two namespaces, and `default`."""
     kube = InMemoryKube()
     kube.put(namespace_object("default"))
     for namespace, of in (("ha-counter", "etcd"), ("ha-counter-nfs", "nfs")):
@@ -161,7 +161,7 @@ def members(monkeypatch):
 
 @pytest.fixture
 def answers(monkeypatch):
-    """Return the answers that requests over HTTP receive, by URL. Other URLs can't be reached."""
+    """Return a dict of fake HTTP responses, by URL. Requests to other URLs fail with a connection error."""
     answers_by_url = {}
 
     def get(_, url, **_more):
@@ -414,7 +414,7 @@ def test_stopped_cluster_with_other_deployments_is_kept(command, members, local_
 
 @pytest.fixture
 def last_replica(members):
-    """Add a replica that remembers the count, while neither etcd nor backup answers. Return its `/status`."""
+    """Add a replica that remembers the count, while etcd and the backup service are down. Return its `/status`."""
     status = {"count": None, "remembers_count": True}
     with FakeHttpServer({"GET /status": lambda: json_answer(status)}) as server:
         members.add_pod("counter", server.port)
@@ -585,7 +585,7 @@ def test_stopped_cluster_of_another_stack_is_kept(command, kube, local_changes, 
     [("dev", ""), ("mine", "belongs to stack ha-counter/mine"), (None, "belongs to a stack of an earlier release")],
 )
 def test_unmarked_deployment_belongs_to_its_maker(command, kube, monkeypatch, capsys, maker, message):
-    """The Pulumi CLI of an earlier release has made it, and other stacks may have its namespace in their states."""
+    """An earlier release deployed with the Pulumi CLI, and other stacks may have the namespace in their state."""
     kube.put(with_metadata(stateful_set("ha-counter"), uid="17", labels=PART_OF))
     monkeypatch.setattr(pulumi_cli, "path", lambda: "/nowhere/pulumi")
     monkeypatch.setattr(PulumiCli, "stack_with", lambda _, uid: {"17": maker}[uid])

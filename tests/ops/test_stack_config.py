@@ -62,7 +62,7 @@ def test_value_is_read_as_typed(file, key, value, text):
 
 
 def test_keys_are_merged_as_pulumi_does(file):
-    """A mapping's own value comes first, then that of the first source with the key."""
+    """A mapping's own value takes precedence. Otherwise, the first merged mapping that has the key wins."""
     file.write_text("""
 one: &one {context: one, namespace: one, nodePort: 1}
 two: &two {<<: *one, context: two, namespace: two}

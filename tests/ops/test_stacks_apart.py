@@ -8,7 +8,7 @@ from tools.folders import path_component
 
 def test_state_files_of_previous_versions_are_found(home):
     states = home / ".local/state/ha-counter"
-    for name in ("s1@a/b.json", "s2@a/b.tls.json"):  # the first `make up` of s2 was cut off
+    for name in ("s1@a/b.json", "s2@a/b.tls.json"):  # the first `make up` of s2 was interrupted
         file = states / "deployments" / name
         file.parent.mkdir(parents=True, exist_ok=True)
         file.touch()

@@ -27,7 +27,7 @@ def test_mirror_keeps_path_of_image(name, path):
 
 
 def test_all_base_images_are_built_locally(monkeypatch):
-    """This checks the real Dockerfile. A cluster without internet access pulls no other images."""
+    """Every base image in the real Dockerfile must be built locally, because an offline cluster can't pull it."""
     monkeypatch.setattr(images, "build_python_root", lambda: Path("python.tar"))
     text = images.DOCKERFILE.read_text()
     arguments = [line.split()[1].partition("=")[0] for line in text.splitlines() if line.startswith("ARG ")]
@@ -56,7 +56,7 @@ def test_image_is_pushed_once_for_same_files(cluster, engine, tmp_path):
 
 @pytest.fixture
 def debootstrap(install):
-    """Replace `unshare`, which runs debootstrap, with a program that makes a small Debian."""
+    """Replace `unshare`, which runs debootstrap, with a script that creates a minimal Debian folder tree."""
     install(
         "unshare",
         """

@@ -1,4 +1,4 @@
-"""Control groups, for which plain folders are used here, because real ones need root."""
+"""Tests of control groups. They use plain folders, because real control groups need root."""
 
 import subprocess
 import sys
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="run the tests o
 
 @pytest.fixture(autouse=True)
 def roots(tmp_path, monkeypatch):
-    """Two hierarchies: one of v1, with cpusets, and the one of v2."""
+    """Return two fake hierarchies: a cgroup v1 hierarchy with cpusets, and the cgroup v2 hierarchy."""
     folders = [tmp_path / "cpuset", tmp_path / "unified"]
     for folder in folders:
         folder.mkdir()
@@ -31,7 +31,7 @@ def test_new_group_accepts_processes_and_containers(roots, monkeypatch):
     def mkdir(folder, *, exist_ok):
         make(folder, exist_ok=exist_ok)
         if folder.is_relative_to(roots[0]):
-            (folder / "cpuset.cpus").touch()  # new ones are empty
+            (folder / "cpuset.cpus").touch()  # a new cpuset is empty
 
     monkeypatch.setattr(Path, "mkdir", mkdir)
 

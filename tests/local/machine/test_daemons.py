@@ -12,7 +12,7 @@ from tools.waiting import wait_for
 
 @pytest.fixture
 def running(cluster, tmp_path, monkeypatch):
-    """The groups in which processes run. Without root, the control groups are plain folders, and nothing is mounted."""
+    """Return the set of groups with processes. To work without root, use plain folders, and mount nothing."""
     groups = set()
     monkeypatch.setattr(cgroups, "hierarchies", lambda: [tmp_path])
     monkeypatch.setattr(cgroups, "process_ids", lambda group: {1} if group in groups else set())
@@ -45,7 +45,7 @@ def test_daemon_enters_group_and_is_restarted(cluster, running, tmp_path):
 def test_one_stopped_daemon_restarts_whole_machine(cluster, running):
     programs = {name: ["sh", "-c", f"echo >> {cluster.state_folder}/{name}; kill $PPID"] for name in ("one", "two")}
     daemons.start(cluster, programs)
-    daemons.start(cluster, programs)  # both run
+    daemons.start(cluster, programs)  # does nothing, because both are running
     for name in programs:
         wait_for_text(cluster.state_folder / name, r"^\n$")
 

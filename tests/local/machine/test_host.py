@@ -23,7 +23,7 @@ def test_last_cluster_restores_settings_and_folders(tmp_path, monkeypatch):
     host.prepare(one)
     assert (kernel / "net/ipv4/ip_forward").read_text() == "1"
     assert (kernel / "fs/inotify/max_user_instances").read_text() == "4096\n"
-    (kernel / "kernel/panic").write_text("10")  # a kubelet
+    (kernel / "kernel/panic").write_text("10")  # as a kubelet does
     host.prepare(two)
     for folder in folders:
         folder.mkdir()

@@ -1,4 +1,4 @@
-"""The file system, with a server in memory that can be down, and forgets its clients when it restarts."""
+"""Tests of the FUSE file system, with an in-memory server that can be down, and loses its sessions on restart."""
 
 import errno
 import os
@@ -13,14 +13,14 @@ from local.nfs.filesystem import Filesystem
 
 
 class Server:
-    """An NFS server with files by their paths, and a list of all requests."""
+    """A fake NFS server that stores files by path, and records all requests."""
 
     def __init__(self):
         self.files = {}
         self.requests = []
         self.down = False
         self.starts = 0
-        self.answers_lost = 0  # how many of the next changes are made, but get no answer
+        self.answers_lost = 0  # this many of the next changes are applied, but their response is lost
 
     def connect(self, url, **_):
         assert url in ("nfs://server/", "nfs://server/export")

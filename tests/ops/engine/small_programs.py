@@ -78,7 +78,8 @@ def run_isolated(call):
     """Call a function without the state of previous runs, which Pulumi keeps in context variables."""
 
     def without_outputs():
-        # All contexts share its default value, which keeps outputs of failed runs. Its type depends on the version.
+        # Reset `outputs`, because all contexts share its default value, which keeps the outputs of failed runs. Its
+        # type depends on the Pulumi version.
         SETTINGS.outputs = type(SETTINGS.outputs)()
         return call()
 

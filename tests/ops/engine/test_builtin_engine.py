@@ -1,4 +1,4 @@
-"""The real program, deployed to a cluster in memory."""
+"""The real program, deployed to an in-memory cluster."""
 
 import re
 from dataclasses import replace
@@ -23,7 +23,7 @@ def live(up):
 
 
 def test_unchanged_deployment_stays_the_same(live, up, kube, capsys):
-    """The controller's decisions stay, too: its record, and the number of members."""
+    """`up` also preserves the controller's decisions: its record, and the StatefulSet's replica count."""
     kube.put({**kube.find("ConfigMap", "etcd-cluster"), "data": {"epoch": "2"}})
     before = kube.objects()
 

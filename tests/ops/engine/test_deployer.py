@@ -1,4 +1,4 @@
-"""Small programs, deployed to a cluster and a Docker engine in memory."""
+"""Small programs, deployed to an in-memory cluster with a fake Docker engine."""
 
 import threading
 import time
@@ -140,7 +140,7 @@ pulumi.Stash("checked", input={value!r}, opts=pulumi.ResourceOptions(hooks=hooks
         preview(write(CLUSTER, program.format(value="2")))
 
 
-# Objects of others.
+# Objects that the stack does not own.
 
 
 @pytest.mark.parametrize(
@@ -158,9 +158,9 @@ def test_foreign_object_is_rejected_and_unchanged(write, up, preview, kube, labe
 
 
 def test_foreign_objects_are_not_deleted(write, up, kube):
-    """Not even if they have the stack's label.
+    """Foreign objects are kept even if they have the stack's label.
 
-    A controller may have copied it, or another person's stack may have the same name.
+    A controller may have copied the label, or another person's stack may have the same name.
     """
     kube.put({**config_map("copied", **{STACK_LABEL: "test"}), "kind": "Endpoints"})
     up(write(CLUSTER.replace('"app"', '"other"'), NAMED))
@@ -196,7 +196,7 @@ def test_objects_are_deleted_before_their_dependencies(write, up, kube, of_earli
 
 @pytest.mark.parametrize("labels", [{}, {STACK_LABEL: "test", RETAINED_LABEL: "true"}])
 def test_retained_object_outlives_stack_and_is_adopted(write, up, kube, labels):
-    """This also holds for an object that still has the labels of a previous version."""
+    """The engine also retains and adopts an object that still has the labels of a previous version."""
     kube.put({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "app", "labels": {STACK_LABEL: "test"}}})
     kube.put(config_map("settings", **labels))
     retained = "opts=pulumi.ResourceOptions.merge(cluster, pulumi.ResourceOptions(retain_on_delete=True))"

@@ -75,7 +75,7 @@ def test_wait_returns_when_new_pods_are_ready(kube, change, ready):
 
 
 def rollout_error(kube):
-    """Return the error that the rollout ends with."""
+    """Wait for the rollout, expect it to fail, and return the error message."""
     with pytest.raises(CommandError) as error:
         rollout.wait(kube, workload({}), lambda _: None, Progress())
     return str(error.value)
@@ -83,7 +83,7 @@ def rollout_error(kube):
 
 @pytest.fixture
 def stuck(kube, monkeypatch):
-    """Return a cluster whose rollout makes no progress, without a timeout."""
+    """Return a cluster whose rollout makes no progress, and make waiting for it time out immediately."""
     monkeypatch.setattr(rollout, "TIMEOUT", -1.0)
     kube.put(workload({**ROLLED_OUT, "readyReplicas": 1}))
     kube.put(item("v1", "Pod", "web-1-a"))
@@ -186,7 +186,7 @@ def test_starting_nfs_server_causes_no_advice(stuck):
 
 
 def test_stuck_old_pod_comes_with_command(stuck):
-    """As Kubernetes 1.35.0 to 1.35.3 leave it."""
+    """Kubernetes 1.35.0 to 1.35.3 can leave a StatefulSet's unready pod stuck at the old revision."""
     single = workload({**ROLLED_OUT, "updateRevision": "new"})
     stuck.put({**single, "kind": "StatefulSet", "spec": {**single["spec"], "replicas": 1}})
     pod = stuck.find("Pod", "web-1-a")
@@ -203,7 +203,7 @@ def test_stuck_old_pod_comes_with_command(stuck):
 
 
 def test_first_image_pull_may_take_long(stuck):
-    """As over a slow line. An image that the registry rejected is pulled again and again, and doesn't count."""
+    """A first pull counts as progress, because the network may be slow. Retries of a failed pull don't count."""
     stuck.put(event("web-1-a", "Scheduled", "Successfully assigned app/web-1-a to node1", kind="Normal"))
     pulling = event("web-1-a", "Pulling", 'Pulling image "hub/web:1"', second=1, kind="Normal")
     stuck.put(pulling)
@@ -255,7 +255,7 @@ def test_problem_that_is_over_is_no_reason(stuck, reason, later):
 
 
 def test_progress_of_another_workload_extends_wait(kube, monkeypatch):
-    """Before their first start, for example, members wait for backup."""
+    """For example, members wait for the backup service before their first start."""
     seconds = itertools.count(1.0)
     monkeypatch.setattr(rollout, "time", SimpleNamespace(monotonic=lambda: next(seconds), sleep=lambda _: None))
     monkeypatch.setattr(rollout, "TIMEOUT", 20.0)
