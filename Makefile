@@ -13,47 +13,47 @@ run: .venv/importable ## start the counter on this machine, without Kubernetes (
 
 up: .venv/installed ## deploy the counter to Kubernetes, or update it, and wait until it answers
 preview: .venv/installed ## show what `make up` would change, and change nothing
-output: .venv/installed ## print the port on which the nodes serve the counter, or 0 if they don't
-rotate: .venv/installed ## replace the certificate authority and all keys, without downtime
+output: .venv/installed ## print the counter's node port, or 0 if it has none
+rotate: .venv/installed ## replace the CA and all private keys and certificates, without downtime
 up preview output rotate:
 	@$(PYTHON) -m ops.stack $@ $(WHERE) $(ENGINES)
 
 token: .venv/importable ## print a new token for a client, and its hash for the config
 	@$(PYTHON) -m cli.token
 
-status: .venv/installed ## show the count, what is wrong, and the state of each part (FORMAT=json: for programs)
+status: .venv/installed ## show the count, any problems, and the state of each component (FORMAT=json prints JSON)
 	@$(HA_COUNTER) status $(OUTPUT)
 
-tour: .venv/installed ## watch the counter survive faults, in a minute (asks first; YES=1 skips the question; RECORD=... saves a picture)
+tour: .venv/installed ## watch the counter survive faults, in a minute (YES=1 skips the confirmation prompt; RECORD=... saves a picture)
 	@$(PYTHON) -m tour $(WHERE) $(AGREED) $${RECORD:+--record="$$RECORD"}
 
-down: .venv/installed ## stop the counter, but keep the count (if etcd does not answer, asks first; YES=1 skips the question)
-destroy: .venv/installed ## delete the counter, the count and all snapshots (asks first; YES=1 skips the question)
+down: .venv/installed ## stop the counter, but keep the count (asks for confirmation if etcd does not answer; YES=1 skips the prompt)
+destroy: .venv/installed ## delete the counter, the count and all snapshots (YES=1 skips the confirmation prompt)
 down destroy:
 	@$(PYTHON) -m ops.stack $@ $(WHERE) $(ENGINES) $(AGREED)
 
 snapshot: .venv/installed ## take a snapshot of the data now
 	@$(HA_COUNTER) snapshot
 
-snapshots: .venv/installed ## list the snapshots that you can restore (FORMAT=json: for programs)
+snapshots: .venv/installed ## list the snapshots that you can restore (FORMAT=json prints JSON)
 	@$(HA_COUNTER) snapshots $(OUTPUT)
 
-export: .venv/installed ## copy the data to FILE=..., to restore them here or elsewhere (SNAPSHOT=latest or NAME; YES=1 overwrites the file)
-	@$(HA_COUNTER) export $${SNAPSHOT:+--snapshot="$$SNAPSHOT"} $(AGREED) -- "$${FILE:?say where: FILE=...}"
+export: .venv/installed ## export the data to FILE=..., for a later restore in any deployment (SNAPSHOT=latest or NAME; YES=1 overwrites the file)
+	@$(HA_COUNTER) export $${SNAPSHOT:+--snapshot="$$SNAPSHOT"} $(AGREED) -- "$${FILE:?specify the output file with FILE=...}"
 
-restore: .venv/installed ## restore the data from SNAPSHOT=latest or NAME, from FILE=..., or begin with EMPTY=yes (asks first; YES=1 skips the question; COUNT=back or continue)
+restore: .venv/installed ## restore the data from SNAPSHOT=latest or NAME, from FILE=..., or start empty with EMPTY=yes (YES=1 skips the confirmation prompt; COUNT=back or continue)
 	@$(HA_COUNTER) restore $${FILE:+--file="$$FILE"} $(AGREED) $(if $(filter yes,$(EMPTY)),--empty) $${COUNT:+--count="$$COUNT"} $${SNAPSHOT:+-- "$$SNAPSHOT"}
 
-replace-member: .venv/installed ## replace member N=..., whose node is permanently lost (asks first; YES=1 skips the question)
-	@$(HA_COUNTER) replace-member $(AGREED) -- "$${N:?say which: N=...}"
+replace-member: .venv/installed ## replace member N=..., whose node is permanently lost (YES=1 skips the confirmation prompt)
+	@$(HA_COUNTER) replace-member $(AGREED) -- "$${N:?specify the member with N=...}"
 
-move-member: .venv/installed ## move member N=... to the best zone and node, while clients count (asks first; YES=1 skips the question)
-	@$(HA_COUNTER) move-member $(AGREED) -- "$${N:?say which: N=...}"
+move-member: .venv/installed ## move member N=... to the best zone and node, without downtime (YES=1 skips the confirmation prompt)
+	@$(HA_COUNTER) move-member $(AGREED) -- "$${N:?specify the member with N=...}"
 
 render: .venv/installed ## write the manifests as YAML, to deploy them without Pulumi (FILE=... or DIR=...)
 	@$(PYTHON) -m ops.render $${STACK:+--stack="$$STACK"} $${FILE:+--file="$$FILE"} $${DIR:+--dir="$$DIR"}
 
-sbom: .venv/installed ## list what the images and this repository consist of, as CycloneDX (DIR=sbom)
+sbom: .venv/installed ## write CycloneDX SBOMs for the images and this repository (DIR=sbom)
 	@$(PYTHON) -m ops.sbom $(WHERE) $${DIR:+--dir="$$DIR"}
 
 pulumi-cli: .venv/installed ## install the pinned Pulumi CLI into ~/.pulumi
@@ -72,18 +72,18 @@ REPORT = --junitxml=.pytest_cache/$@.xml
 unit: .venv/installed ## run the tests that need neither etcd nor a cluster (ALL=1 adds the long ones)
 	@$(ENCODINGS) $(PYTHON) -m pytest $(LONG) $(REPORT) --numprocesses=auto --dist=worksteal tests/app tests/bench tests/chaos tests/cli tests/docs tests/infra tests/local tests/maintenance tests/monitoring tests/ops tests/tools
 
-members: .venv/installed ## run the tests on real members of etcd (ALL=1 adds the long ones)
+members: .venv/installed ## run the tests on real etcd members (ALL=1 adds the long ones)
 	@$(PYTHON) -m pytest $(LONG) $(REPORT) --durations=15 --numprocesses=2 --dist=worksteal tests/members
 
 test: promtool lint unit members ## run all checks and tests that need no Kubernetes
 	@$(PYTHON) -m tests.skipped unit members
 
-e2e: .venv/installed ## run the tests on a local cluster, which they create (ALL=1 adds the long ones; after MINUTES=..., only the most important ones begin)
+e2e: .venv/installed ## run the tests on a local cluster, which they create (ALL=1 adds the long ones; after MINUTES=..., only the most important tests are started)
 	@MINUTES="$$MINUTES" $(PYTHON) -m pytest $(LONG) $(REPORT) --durations=25 -rs --no-fold-skipped tests/real_programs tests/control_plane tests/e2e
 
 TRY = $(PYTHON) -m $(1) $${SCHEDULES:+--schedules="$$SCHEDULES"} $${SEED:+--seed="$$SEED"}
 
-model: .venv/installed ## try the protocol and the controller in 300,000 random orders of events (SCHEDULES=..., SEED=...)
+model: .venv/installed ## test the protocol and the controller with 300,000 random event schedules (SCHEDULES=..., SEED=...)
 	@$(call TRY,tests.app.counter.protocol.explore)
 	@$(call TRY,tests.app.controller.explore)
 
@@ -99,13 +99,13 @@ soak: .venv/installed ## check that a replica's memory does not grow over 200,00
 promtool: .venv/installed ## install promtool and the other system packages that the tests need (Debian or Ubuntu, as root)
 	@$(PYTHON) -m tests.monitoring.promtool
 
-golden: .venv/installed ## renew the golden files, which show what the program registers
+golden: .venv/installed ## regenerate the golden files, which show what the program registers
 	@$(PYTHON) -m tests.infra.golden
 
 graph: .venv/installed ## draw docs/resources.svg and docs/architecture.svg from the program, with Graphviz
 	@$(PYTHON) -m maintenance.diagrams
 
-pictures: .venv/installed ## renew the pictures of the page in docs/ (10 minutes, on the tests' cluster)
+pictures: .venv/installed ## regenerate the screenshots of the live page in docs/ (10 minutes, on the test cluster)
 	@PICTURES=docs $(PYTHON) -m pytest tests/e2e/test_page.py
 
 dashboard: .venv/bin/python ## sort monitoring/dashboard.json after an export from Grafana, so that git shows only what changed
@@ -114,12 +114,12 @@ dashboard: .venv/bin/python ## sort monitoring/dashboard.json after an export fr
 etcd: .venv/importable ## find etcd on PATH for `make run`, or build it
 	@$(PYTHON) -m tools.etcd_programs
 
-outdated: $(addprefix outdated-,$(or $(ONLY),python go images)) ## list the pinned versions that have newer ones (ONLY=python, go or images)
+outdated: $(addprefix outdated-,$(or $(ONLY),python go images)) ## list the pinned dependencies that have newer versions (ONLY=python, go or images)
 
 outdated-python: .venv/installed
 	@$(UV) pip list --outdated
 
-upgrade: $(addprefix upgrade-,$(or $(ONLY),python go images)) ## raise the pinned versions, but Go modules only to new patches (ONLY=python, go or images)
+upgrade: $(addprefix upgrade-,$(or $(ONLY),python go images)) ## upgrade the pinned versions; Go modules get only patch releases (ONLY=python, go or images)
 
 upgrade-python: COMPILE += --upgrade
 upgrade-python: requirements

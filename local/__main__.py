@@ -1,4 +1,4 @@
-"""`python -m local`: a real three-node Kubernetes on this machine."""
+"""`python -m local`: a real three-node Kubernetes cluster on this machine."""
 
 import argparse
 import os
@@ -18,14 +18,16 @@ def main() -> int:
     parser = Parser(prog="python -m local", description=__doc__)
     parser.add_argument("--cluster", default=DEFAULT_NAME, help="the cluster's name (default: %(default)s)")
     commands = parser.add_subparsers(dest="command", required=True)
-    up = commands.add_parser("up", help="start the cluster, or those of its parts that don't run")
+    up = commands.add_parser("up", help="start all cluster components that are not running")
     sizes = range(1, MAX_SIZE + 1)
     up.add_argument("--nodes", type=int, choices=sizes, metavar="N", help=f"1 to {MAX_SIZE}; default: {DEFAULT_SIZE}")
     commands.add_parser("down", help="stop the cluster; its objects and volumes stay for the next `up`")
     commands.add_parser("destroy", help="stop the cluster and remove it with its volumes")
     commands.add_parser("status", help="show the daemons, their memory and their logs")
     commands.add_parser("build", help="only build the programs and the base image")
-    commands.add_parser("env", help="print the variables by which kubectl, docker and pulumi reach the cluster")
+    commands.add_parser(
+        "env", help="print the environment variables that point kubectl, docker and pulumi at the cluster"
+    )
     # Pass on all arguments after `kubectl`, including options. No argument can begin with NUL, so with that as the
     # option prefix, argparse treats none of them as an option.
     kubectl = commands.add_parser("kubectl", help="run kubectl against the cluster", prefix_chars="\0", add_help=False)
@@ -74,7 +76,7 @@ def _show_status(layout: Layout) -> int:
         )
     Console().print(table)
     print(f"logs are in {layout.logs}")
-    print(f"memory of all, pods included: {cgroups.memory(layout.cgroup) >> 20} MiB")
+    print(f"total memory, including pods: {cgroups.memory(layout.cgroup) >> 20} MiB")
     return 0 if all_run and table.rows else 1
 
 

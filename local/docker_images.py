@@ -47,7 +47,7 @@ class BuiltImage:
             raise CommandError(f"image {self.name}: the push failed: {error.explanation or error}") from error
         self.image.reload()
         if self.digest is None:
-            raise CommandError(f"image {self.name}: pushed, but the registry has no digest of it")
+            raise CommandError(f"image {self.name}: pushed, but the registry reported no digest for it")
         return self.digest
 
 
@@ -135,6 +135,6 @@ def docker_client() -> docker.DockerClient:
     except docker.errors.DockerException as error:
         address = os.environ.get("DOCKER_HOST", "the default socket")
         raise CommandError(
-            f"the Docker engine at {address} does not answer (DOCKER_HOST names another): {error}"
+            f"the Docker engine at {address} does not answer (set DOCKER_HOST to use another): {error}"
         ) from error
     return client

@@ -119,7 +119,7 @@ def existing_layout(name: str) -> Layout:
             f"there is no local cluster {name!r}: run `make up` to create it. For a kind cluster, add STACK=kind"
         )
     if layout.pki.exists() and not os.access(layout.pki, os.X_OK):
-        raise CommandError(f"local cluster {name!r} is for root only; use sudo")
+        raise CommandError(f"local cluster {name!r} requires root; use sudo")
     return layout
 
 

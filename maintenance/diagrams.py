@@ -78,7 +78,7 @@ def resources(listing: Listing) -> str:
         for before in resource.options.dependencies
         if card_urns[before] != card_urns[urn]
     }
-    return _graph("The resources, in the order in which they are made", cards, arrows)
+    return _graph("The resources, in the order in which they are created", cards, arrows)
 
 
 def architecture(listing: Listing) -> str:
@@ -114,8 +114,8 @@ def architecture(listing: Listing) -> str:
                 arrows["etcd-backup", "nfs"].append(f"mounts {spec['nfs']['path']}")
             case "Role":
                 kinds = dict.fromkeys(kind for rule in item["rules"] for kind in rule["resources"])
-                arrows[item["metadata"]["name"], "Kubernetes' API"] += kinds
-    return _graph("Who reaches whom", cards, arrows)
+                arrows[item["metadata"]["name"], "Kubernetes API"] += kinds
+    return _graph("Connections between the components", cards, arrows)
 
 
 def _type_name(type_: str) -> str:

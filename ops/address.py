@@ -15,7 +15,7 @@ MAX_NODES = 3
 
 def answering_address(kube: Kube, namespace: str, port: int | str) -> str | None:
     """Return a host, formatted for a URL, at which a pod of this namespace responds, or None if there is none."""
-    print("Looking for an address at which this machine reaches the counter ...", flush=True)
+    print("Looking for an address at which the counter is reachable from this machine ...", flush=True)
     nodes = [f"[{address}]" if ":" in address else address for address in _node_addresses(kube, namespace)]
     session = requests.Session()
     session.trust_env = False  # a proxy to the internet can't reach the nodes

@@ -13,8 +13,8 @@ from tools.arguments import Parser
 def main() -> int:
     parser = Parser(prog="python -m ops.commands", description=__doc__)
     add_arguments(parser)
-    parser.add_argument("command", help="such as status")
-    parser.add_argument("words", nargs=argparse.REMAINDER, help="its options and arguments")
+    parser.add_argument("command", help="the ha-counter command, such as status")
+    parser.add_argument("words", nargs=argparse.REMAINDER, help="the command's options and arguments")
     return parser.run(lambda arguments: run(arguments, arguments.command, arguments.words))
 
 

@@ -29,8 +29,8 @@ def up(context: str, kubeconfig: str) -> None:
     for program in ("docker", "kind"):
         if shutil.which(program) is None:
             raise CommandError(
-                f"context {context!r} is a cluster of kind's, which needs `{program}` on PATH: install it, or use "
-                "another cluster of yours with `make up CONTEXT=name STACK=name`"
+                f"context {context!r} is a kind cluster, which needs `{program}` on PATH: install it, or use "
+                "another cluster with `make up CONTEXT=name STACK=name`"
             )
     # kind does not expand `~`.
     options = ["--name", name, *(["--kubeconfig", str(Path(kubeconfig).expanduser())] if kubeconfig else [])]
@@ -53,8 +53,8 @@ def _create(options: list[str]) -> None:
     for port in re.findall(r"hostPort: (\d+)", CONFIG.read_text(encoding="utf-8")):
         if is_taken(int(port)):
             raise CommandError(
-                f"port {port} is taken, and the kind cluster needs it: end what has it, like `make run` or a local "
-                "cluster, or choose another `hostPort` in kind.yaml"
+                f"port {port} is taken, and the kind cluster needs it: stop the program that uses it, such as "
+                "`make run` or a local cluster, or choose another `hostPort` in kind.yaml"
             )
     try:
         run_interactive(["kind", "create", "cluster", *options, "--config", str(CONFIG)], "kind failed; see above")

@@ -59,7 +59,7 @@ def check_nodes_answer(config: StackConfig, kube: Kube) -> None:
     if stuck_pods:
         raise CommandError(
             f"Nothing was deleted, because these pods are on nodes that do not answer: {', '.join(stuck_pods)}.\n"
-            "Start the nodes (in a kind or local cluster, `make up` does this), and type the command again. If a node "
+            "Start the nodes (in a kind or local cluster, `make up` does this), and run the command again. If a node "
             "is permanently lost, delete it first: "
             f"{shlex.join(['kubectl', '--context', config['context'], 'delete', 'node'])} NAME"
         )
@@ -89,6 +89,6 @@ def check_registry(config: StackConfig) -> None:
     except docker.errors.DockerException as error:
         if re.search(r"dial tcp|Client\.Timeout", str(error)):
             raise CommandError(
-                f"registry {config['registry']!r} does not answer Docker, which is to push images there: correct "
-                f"`registry` in Pulumi.{config.stack}.yaml, or name another stack (for kind: STACK=kind): {error}"
+                f"registry {config['registry']!r} is unreachable, so Docker can't push the images: correct "
+                f"`registry` in Pulumi.{config.stack}.yaml, or choose another stack (for kind: STACK=kind): {error}"
             ) from error

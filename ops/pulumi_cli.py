@@ -156,8 +156,8 @@ class PulumiCli:
         if not backend or urlsplit(backend).password:
             backend = "URL"
         raise CommandError(
-            f"stack {self.config.stack} was made with the Pulumi CLI, and {reason}. Set the backend and the passphrase "
-            "with which you ran `pulumi stack init`, and repeat the command:\n"
+            f"stack {self.config.stack} was created with the Pulumi CLI, and {reason}. Set the backend and "
+            "passphrase that you used for `pulumi stack init`, and run the command again:\n"
             f"  export PULUMI_BACKEND_URL={shlex.quote(backend)} PULUMI_CONFIG_PASSPHRASE=...\n"
             f"`pulumi whoami --verbose` shows the backend. If {self._stack_file_name} is only a copy of another "
             "stack's file, delete its `encryptionsalt` and its encrypted values instead"
@@ -220,7 +220,7 @@ class PulumiCli:
             live = kube.get(resource["inputs"])
             managers = live["metadata"].get("managedFields", []) if live else []
             if live and any(entry["manager"].startswith("pulumi-kubernetes") for entry in managers):
-                print(f"{describe(live)}: deleted, because the run that began to make it was cut off", flush=True)
+                print(f"{describe(live)}: deleted, because the run that was creating it was interrupted", flush=True)
                 delete_and_wait(kube, live)
         self._run_visibly("refresh", "--yes", "--skip-preview", "--clear-pending-creates")
 
@@ -293,7 +293,7 @@ class PulumiCli:
 
     def _run_visibly(self, *arguments: str) -> None:
         arguments += "--stack", self.config.stack, "--config-file", str(self._stack_file)
-        failure = f"`pulumi {' '.join(arguments)}` failed; see above. `make status` says what pods lack"
+        failure = f"`pulumi {' '.join(arguments)}` failed; see above. `make status` shows why pods are not ready"
         run_interactive([self.executable, *arguments], failure, cwd=PROJECT_FOLDER, env=self._environment())
 
 

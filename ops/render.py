@@ -78,15 +78,15 @@ def _as_yaml(item: Json) -> str:
 def _variable_comments(listing: Listing, text: str) -> str:
     """Return comments that explain the variables in a text."""
     comments = [f"# {name}: {description}\n" for name, description in sorted(listing.variables.items()) if name in text]
-    return "".join(["# To set before this is applied:\n", *comments]) if comments else ""
+    return "".join(["# Replace these variables before you apply this file:\n", *comments]) if comments else ""
 
 
 def main() -> int:
     parser = Parser(prog="python -m ops.render", description=__doc__)
     destination = parser.add_mutually_exclusive_group()
-    destination.add_argument("--file", type=Path, help="write them to this file (default: to stdout)")
+    destination.add_argument("--file", type=Path, help="write the manifests to this file (default: stdout)")
     destination.add_argument(
-        "--dir", type=Path, help="write a file for each into this folder, which must be empty or not there"
+        "--dir", type=Path, help="write one file per manifest into this folder, which must be empty or new"
     )
     stack_config.add_arguments(parser)
     return parser.run(_run)
@@ -94,7 +94,7 @@ def main() -> int:
 
 def _run(arguments: argparse.Namespace) -> None:
     if arguments.dir is not None and arguments.dir.exists() and any(arguments.dir.iterdir()):
-        raise CommandError(f"{arguments.dir}: is not empty; what is in it would be taken for manifests of this stack")
+        raise CommandError(f"{arguments.dir}: is not empty; its files would be mistaken for this stack's manifests")
     config = stack_config.load(arguments.stack, dict(arguments.config))
     listing = list_resources(config)
     # The Pulumi program validates the volume sizes only when it creates a stack.

@@ -99,4 +99,4 @@ def _field_managers(kube: Kube, namespace: str) -> set[str]:
     if live is None:
         return set()
     entries = live["metadata"].get("managedFields", [])
-    return {entry["manager"] for entry in entries if not entry.get("subresource")} or {"somebody unknown"}
+    return {entry["manager"] for entry in entries if not entry.get("subresource")} or {"an unknown client"}

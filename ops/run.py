@@ -9,6 +9,6 @@ from tools.arguments import Parser
 
 if __name__ == "__main__":
     parser = Parser(prog="python -m ops.run", description=__doc__)
-    parser.add_argument("--port", default=PORT, help="where it answers (default: %(default)s)")
-    parser.add_argument("--data", type=Path, default=FOLDER, help="the folder for its data (default: %(default)s)")
+    parser.add_argument("--port", default=PORT, help="the port to listen on (default: %(default)s)")
+    parser.add_argument("--data", type=Path, default=FOLDER, help="the data folder (default: %(default)s)")
     sys.exit(parser.run(lambda arguments: run(arguments.port, arguments.data)))

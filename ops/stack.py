@@ -23,8 +23,8 @@ from tools.kube.kube import delete_and_wait
 
 FIRST_TIME = (
     "The first `make up` downloads Kubernetes, and compiles etcd and some helpers. That takes 7 to 8 minutes on two "
-    "cores. With Docker and kind, `make up STACK=kind` does without. `make run` shows the counter within two minutes, "
-    "without Kubernetes."
+    "cores. With Docker and kind, `make up STACK=kind` skips these steps. `make run` starts the counter within two "
+    "minutes, without Kubernetes."
 )
 
 _UNKNOWN_COPY = "It is unknown whether the bucket has the newest count."
@@ -77,7 +77,7 @@ def rotate(arguments: argparse.Namespace) -> None:
     """Replace the CA, and all keys and certificates, without downtime."""
     config = _checked_target(target_of(arguments)).config
     if not config.has_tls:
-        raise CommandError(f"stack {arguments.stack!r} has no TLS (`etcdTls`), and so no certificates")
+        raise CommandError(f"stack {arguments.stack!r} has TLS turned off (`etcdTls`), so it has no certificates")
     for authorities in rotation_steps(config["etcdAuthorities"]):
         print(f"etcdAuthorities: {authorities}")
         stack_config.set_value(arguments.stack, "etcdAuthorities", authorities)
@@ -175,8 +175,8 @@ def _destroy_local_cluster(arguments: argparse.Namespace, target: Target, layout
     else:
         reject_other_owner(target, retained.saved_owners(layout).get(target.namespace))
     _confirm_deletion(
-        f"This deletes stack {arguments.stack} and the local cluster {layout.name} with its volumes, and so the count "
-        "and the snapshots there.",
+        f"This deletes stack {arguments.stack} and the local cluster {layout.name} with its volumes, including the "
+        "count and the snapshots on them.",
         target,
         is_running=is_running,
         yes=arguments.yes,
@@ -213,7 +213,7 @@ def _other_namespaces(layout: Layout, target: Target) -> list[str]:
     if others and not is_running:
         raise CommandError(
             f"local cluster {layout.name!r} is stopped, and has other deployments, in {', '.join(others)}: start it "
-            f"with `.venv/bin/python -m local --cluster {layout.name} up`, so that this one can be deleted alone"
+            f"with `.venv/bin/python -m local --cluster {layout.name} up`, to delete only this deployment"
         )
     return others
 
@@ -233,10 +233,10 @@ def _destroy_deployment(arguments: argparse.Namespace, target: Target) -> None:
     for namespace, reason in reasons_to_keep.items():
         foreign = [] if reason else retained.other_objects(kube, namespace)
         parts.append(f"the volumes in the namespace {namespace}" if reason else f"the namespace {namespace}")
-        parts += [f"what else is there ({', '.join(foreign)})"] if foreign else []
+        parts += [f"the other objects in it ({', '.join(foreign)})"] if foreign else []
     _confirm_deletion(
-        f"This deletes stack {arguments.stack} from context {context}: {' and '.join(parts)}, and so the count and its "
-        "snapshots.",
+        f"This deletes stack {arguments.stack} from context {context}: {' and '.join(parts)}, including the count and "
+        "its snapshots.",
         target,
         is_running=True,
         yes=arguments.yes,
@@ -257,7 +257,7 @@ def _reason_to_keep(target: Target, namespace: str) -> str:
     if not target.config.creates_namespace:
         return "createNamespace is false"
     others = retained.other_field_managers(target.kube, namespace)
-    return f"{', '.join(others)} made it or wrote to it" if others else ""
+    return f"{', '.join(others)} created or changed it" if others else ""
 
 
 def output(arguments: argparse.Namespace) -> None:
@@ -288,7 +288,7 @@ def _checked_target(target: Target) -> Target:
     members = target.kube.get(members_config(target.namespace))
     if not target.config.has_tls or members is None or members["data"]["endpoints"].startswith("https:"):
         return target
-    print("etcd goes on without TLS, as it was created; docs/upgrading.md shows how to change that")
+    print("etcd was created without TLS and keeps running without it; docs/upgrading.md explains how to enable TLS")
     config = stack_config.load(target.config.stack, {**target.config.overrides, "etcdTls": "false"})
     return replace(target, config=config)
 
@@ -300,10 +300,10 @@ def main() -> int:
         command = commands.add_parser(function.__name__)
         command.set_defaults(function=function)
         add_arguments(command)
-        help_ = "default: pulumi where it is on PATH, else local"
+        help_ = "default: pulumi if it is on PATH, otherwise local"
         command.add_argument("--engine", choices=["", "pulumi", "local"], default="", help=help_)
         if function in (down, destroy):
-            command.add_argument("--yes", action="store_true", help="don't ask")
+            command.add_argument("--yes", action="store_true", help="skip the confirmation prompt")
     return parser.run(_run)
 
 

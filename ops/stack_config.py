@@ -118,7 +118,7 @@ def read_stack_file(stack: str) -> dict[str, Any]:
     content = _read_yaml(file)
     values = content.get("config") or {}
     if not isinstance(values, dict):
-        raise CommandError(f"{file}: `config` must hold keys and values")
+        raise CommandError(f"{file}: `config` must be a YAML mapping")
     for key in sorted(content.keys() - _TOP_LEVEL_KEYS):
         if not re.search(rf"(?m)^{re.escape(key)}:\s+&", _read_text(file)):  # `config` may refer to an anchor
             raise CommandError(f"{file}: `{key}` is at the top level, where it is ignored. Indent it below `config:`")
@@ -144,20 +144,20 @@ def set_value(stack: str, key: str, value: str) -> None:
     if not replaced_count:
         text = re.sub(r"^(config:.*\n)( +)", rf"\1\2{line}\n\2", text, flags=re.MULTILINE)
     if line not in text:
-        raise CommandError(f"{file}: write this into it, below `config:`, and repeat the command:\n  {line}")
+        raise CommandError(f"{file}: add this line below `config:`, and run the command again:\n  {line}")
     files.write(file, text)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the options `--stack` and `--config`, whose values are the arguments of `load`."""
-    parser.add_argument("--stack", default="dev", help="whose values to use (default: %(default)s)")
+    parser.add_argument("--stack", default="dev", help="the Pulumi stack (default: %(default)s)")
     parser.add_argument(
         "--config",
         action="append",
         type=_parse_setting,
         default=[],
         metavar="KEY=VALUE",
-        help="use this value instead of the stack file's",
+        help="override a value of the stack file",
     )
 
 
@@ -167,8 +167,8 @@ def _parse_setting(text: str) -> tuple[str, str]:
         raise argparse.ArgumentTypeError(f"{text!r} must be KEY=VALUE")
     if key in SECRET_KEYS:
         raise argparse.ArgumentTypeError(
-            f"{key}=...: all users of this machine could read it in the list of processes; put it into the "
-            "stack's file, and don't commit that"
+            f"{key}=...: all users of this machine could read this secret in the process list; put it into the "
+            "stack file instead, and don't commit that file"
         )
     return key, value
 
@@ -198,7 +198,7 @@ class _Loader(yaml.SafeLoader):
         merged = mapping.pop("<<", [])
         for source in merged if isinstance(merged, list) else [merged]:
             if not isinstance(source, dict):
-                raise yaml.MarkedYAMLError(problem="`<<` merges keys and values alone", problem_mark=node.start_mark)
+                raise yaml.MarkedYAMLError(problem="`<<` can only merge mappings", problem_mark=node.start_mark)
             mapping = {**source, **mapping}
         return mapping
 
@@ -213,14 +213,14 @@ def _read_yaml(file: Path) -> dict[str, Any]:
     try:
         content: dict[str, Any] = yaml.load(_read_text(file), _Loader) or {}
     except FileNotFoundError as error:
-        raise CommandError(f"{file}: no such file; a stack's values live in Pulumi.STACK.yaml") from error
+        raise CommandError(f"{file}: no such file; each stack needs a config file named Pulumi.STACK.yaml") from error
     except yaml.MarkedYAMLError as error:  # its message quotes the line, which may contain a password or a token
         line = error.problem_mark.line + 1 if error.problem_mark else "?"
         raise CommandError(f"{file}: not YAML in UTF-8: line {line}: {error.problem}") from None
     except (yaml.YAMLError, UnicodeError) as error:
         raise CommandError(f"{file}: not YAML in UTF-8: {error}") from error
     if not isinstance(content, dict):
-        raise CommandError(f"{file}: must hold keys and values")
+        raise CommandError(f"{file}: must be a YAML mapping")
     return content
 
 

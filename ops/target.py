@@ -90,11 +90,11 @@ class Target:
             raise CommandError("ENGINE=pulumi, but there is no `pulumi` on PATH: run `make pulumi-cli` to install it")
         reason = ""
         if choice == "local":
-            reason = "as ENGINE=local says"
+            reason = "chosen with ENGINE=local"
         elif executable is None:
             reason = "there is no `pulumi` on PATH"
         elif not choice and self.config.state_file.exists():
-            reason = "it made what is deployed, which `pulumi` does not know"
+            reason = "it created this deployment, so `pulumi` has no state for it"
         if not quiet:
             print(f"engine: {f'local ({reason})' if reason else executable}", flush=True)
         if executable is None or reason:
@@ -104,12 +104,12 @@ class Target:
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the options that choose a stack and its cluster."""
-    parser.add_argument("--stack", default="dev", help="whose values to use (default: %(default)s)")
-    parser.add_argument("--context", default="", help="the cluster that this context of your kubeconfig leads to")
+    parser.add_argument("--stack", default="dev", help="the Pulumi stack (default: %(default)s)")
+    parser.add_argument("--context", default="", help="the kubeconfig context of the cluster to use")
     parser.add_argument(
         "--cluster",
         default="",
-        help=f"the local cluster of this name (default: the stack's own context if it is kind's, else {DEFAULT_NAME})",
+        help=f"the local cluster to use (default: the stack file's kind cluster if any, otherwise {DEFAULT_NAME})",
     )
 
 
@@ -133,8 +133,8 @@ def _reject_ambiguous_cluster(stack: str, context: str) -> None:
     """
     if (stack, context) != ("kind", _OWN_KIND) and find_layout(DEFAULT_NAME):
         raise CommandError(
-            f"Two clusters may be meant: Pulumi.{stack}.yaml names {context}, and there is a local cluster "
-            f"{DEFAULT_NAME}. Nothing was deleted. Repeat the command with CONTEXT={context} or CLUSTER={DEFAULT_NAME}"
+            f"The cluster is ambiguous: Pulumi.{stack}.yaml names {context}, and there is a local cluster "
+            f"{DEFAULT_NAME}. Nothing was deleted. Rerun the command with CONTEXT={context} or CLUSTER={DEFAULT_NAME}"
         )
 
 

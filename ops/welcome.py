@@ -16,17 +16,17 @@ def print_welcome(target: Target, node_port: int, url: str) -> None:
     namespace = ("--namespace", target.namespace)
     if target.config["serviceType"] == "LoadBalancer":
         command = target.kubectl_command(*namespace, "get", "service", "svc-counter")
-        print(f"The load balancer serves on port 8080. As soon as it has an address, this shows it:\n  {command}")
+        print(f"The load balancer serves on port 8080. Once it has an address, this command shows it:\n  {command}")
     address = answering_address(target.kube, target.namespace, node_port) if node_port else None
     if address is not None:
         print(
             f"The counter answers at http://{address}:{node_port}. Try:\n"
             f"  {curl} http://{address}:{node_port}/increment\n"
-            f"Its page shows how it is: http://{address}:{node_port}/"
+            f"Status page: http://{address}:{node_port}/"
         )
         return
     if node_port:
-        print(f"No node answers to this machine on port {node_port}.")
+        print(f"No node is reachable from this machine on port {node_port}.")
     print(
         f"In the cluster, the counter answers at {url}. Reach it from here through the API server:\n"
         f"  {target.kubectl_command(*namespace, 'port-forward', 'svc/svc-counter', '8080')}\n"

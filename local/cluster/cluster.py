@@ -37,14 +37,14 @@ FILES = "files and volumes"
 
 def require_linux_root() -> None:
     """Raise CommandError if this machine can't have a local cluster."""
-    advice = "let kind make one: `make up STACK=kind` needs only Docker and kind"
+    advice = "use a kind cluster: `make up STACK=kind` needs only Docker and kind"
     if (sys.platform, platform.machine()) != ("linux", "x86_64"):
         raise CommandError(f"a local cluster needs Linux on x86-64, this is {platform.platform()}; {advice}")
     if os.geteuid() != 0:
-        raise CommandError(f"a local cluster needs root (it makes network namespaces); use sudo, or {advice}")
+        raise CommandError(f"a local cluster needs root (it creates network namespaces); use sudo, or {advice}")
     if not Path("/dev/fuse").exists():
         raise CommandError(
-            f"there is no /dev/fuse, by which nodes mount NFS: load it with `modprobe fuse`, or {advice}"
+            f"there is no /dev/fuse, which the nodes need to mount NFS: load it with `modprobe fuse`, or {advice}"
         )
 
 

@@ -121,7 +121,7 @@ def provide(layout: Layout, images: list[BaseImage], progress: Callable[[str], N
     """
     for image in images:
         if _made_from(image.name) != image.made_from:
-            progress(f"making {image.name}")
+            progress(f"building {image.name}")
             _build_and_push(layout, image)
 
 

@@ -84,7 +84,7 @@ def kill(group: str) -> None:
                 os.kill(pid, signal.SIGKILL)
         return not pids
 
-    wait_for(f"the end of all processes in control group {group}", have_ended, KILL_TIMEOUT)
+    wait_for(f"all processes in control group {group} have exited", have_ended, KILL_TIMEOUT)
 
 
 def remove(group: str) -> None:

@@ -15,10 +15,12 @@ SUPPORTED = {"soft": "", "nfsvers": "4.1", "timeo": None, "retrans": None}
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="mount.nfs", description=__doc__.splitlines()[0])
-    parser.add_argument("source", metavar="HOST:/PATH", help="what to mount")
-    parser.add_argument("target", metavar="FOLDER", help="where")
-    parser.add_argument("-o", dest="options", default="soft", help="like soft,nfsvers=4.1,timeo=25,retrans=2")
-    parser.add_argument("--log", default=os.devnull, help="the file for later errors")
+    parser.add_argument("source", metavar="HOST:/PATH", help="the NFS export to mount")
+    parser.add_argument("target", metavar="FOLDER", help="the mount point")
+    parser.add_argument(
+        "-o", dest="options", default="soft", help="mount options, such as soft,nfsvers=4.1,timeo=25,retrans=2"
+    )
+    parser.add_argument("--log", default=os.devnull, help="the log file for errors after mounting")
     arguments = parser.parse_args()
     logging.basicConfig(filename=arguments.log, format=f"%(asctime)s {arguments.target}: %(message)s")
     try:

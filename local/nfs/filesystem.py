@@ -169,7 +169,7 @@ class Filesystem:
                     raise
                 self._client = None
                 if time.monotonic() + RETRY_INTERVAL > deadline:
-                    logging.warning("no valid answer from the NFS server: %s", error)
+                    logging.warning("no valid response from the NFS server: %s", error)
                     raise OSError(errno.EIO, os.strerror(errno.EIO)) from error
                 time.sleep(RETRY_INTERVAL)
 

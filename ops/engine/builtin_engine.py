@@ -96,8 +96,8 @@ class BuiltinEngine:
         if authorities and not certificates.contains_any(authorities):
             raise CommandError(
                 f"stack {stack!r} was deployed to {context!r} from another machine, which has its keys: copy "
-                f"its {self.config.state_file.parent} to this one, or type `make down` first, which stops counting "
-                "meanwhile"
+                f"its {self.config.state_file.parent} to this one, or run `make down` first, which stops the "
+                "counter until the next `make up`"
             )
 
     def _read_state(self) -> dict[str, dict[str, Any]]:

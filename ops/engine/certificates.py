@@ -78,7 +78,7 @@ def _has_expired(outputs: Json) -> bool:
 
 
 def _make_key(inputs: Json) -> Json:
-    assert inputs == {"algorithm": "ECDSA", "ecdsaCurve": "P256"}, "this engine makes no other keys"
+    assert inputs == {"algorithm": "ECDSA", "ecdsaCurve": "P256"}, "this engine supports only ECDSA P-256 keys"
     key = ec.generate_private_key(ec.SECP256R1())
     forms = {
         "privateKeyPem": serialization.PrivateFormat.TraditionalOpenSSL,
@@ -165,7 +165,7 @@ def _subject(inputs: Json) -> x509.Name:
 
 def _load_key(pem: str) -> ec.EllipticCurvePrivateKey:
     key = serialization.load_pem_private_key(pem.encode(), password=None)
-    assert isinstance(key, ec.EllipticCurvePrivateKey), "_make_key creates no other"
+    assert isinstance(key, ec.EllipticCurvePrivateKey), "_make_key creates only EC keys"
     return key
 
 

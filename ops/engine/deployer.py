@@ -62,7 +62,7 @@ class Deployer(ResourceHandler):
             return self._update_stash(resource)
         if resource.type == "pulumi:providers:kubernetes" or not resource.options.custom:
             return {}  # nothing to create: a component only groups its children
-        raise CommandError(f"resource {resource.name}: this engine can't make a {resource.type}; use the Pulumi CLI")
+        raise CommandError(f"resource {resource.name}: this engine can't create a {resource.type}; use the Pulumi CLI")
 
     def _deploy_object(self, resource: Resource) -> Object:
         options = resource.options
@@ -80,7 +80,7 @@ class Deployer(ResourceHandler):
                     delete_and_wait(self.kube, before)
                 before = None
             if before is None:
-                change.action = "made"
+                change.action = "created"
                 live = _plan_new(wanted) if self.dry_run else self.kube.apply(wanted, objects.FIELD_MANAGER)
             else:
                 for hook in options.hooks.before_update:  # always, because only the apply reveals a change
@@ -123,7 +123,7 @@ class Deployer(ResourceHandler):
         with self.change_report.track(f"{resource.type.rpartition(':')[2]} {resource.name}") as change:
             outputs = self.certificates.find(resource.type, resource.name, resource.inputs)
             if outputs is None:
-                change.action = "made"
+                change.action = "created"
                 if self.dry_run:
                     return dict.fromkeys(certificates.OUTPUTS, UNKNOWN)
                 outputs = self.certificates.make(resource.type, resource.name, resource.inputs)
@@ -136,7 +136,7 @@ class Deployer(ResourceHandler):
             hooks = resource.options.hooks
             for hook in hooks.before_create if before is None else hooks.before_update:
                 with self.change_report.track(resource.name) as change:
-                    change.action = "changed" if before else "made"
+                    change.action = "changed" if before else "created"
                     change.differences = differences({"input": before["input"]}, inputs) if before else []
                     self.call_hook(hook, resource, before and {"input": before["input"]})
         self.stash[resource.name] = {**inputs, "output": before["output"] if before else inputs["input"]}

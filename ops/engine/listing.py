@@ -44,9 +44,7 @@ class Listing(ResourceHandler):
         if resource.type == "docker:index/image:Image":
             if inputs.get("skipPush"):
                 # The program cuts the ID to 16 characters, so the variable must not be longer.
-                return {
-                    "repoDigest": self._add_variable(name, "ID", f"the tag of the image `{name}` that is in the nodes")
-                }
+                return {"repoDigest": self._add_variable(name, "ID", f"the tag of the image `{name}` on the nodes")}
             digest = self._add_variable(name, "DIGEST", f"sha256:... of the image `{name}`, which `docker push` prints")
             return {"repoDigest": f"{inputs['imageName'].rpartition(':')[0]}@{digest}"}
         if resource.type == "kubernetes:core/v1:Service":

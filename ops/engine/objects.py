@@ -47,7 +47,7 @@ def require_ownership(live: Object, stack: str) -> None:
     """Raise CommandError if a live object does not belong to this stack."""
     owner = live["metadata"].get("labels", {}).get(STACK_LABEL)
     if owner != stack:
-        origin = f"stack {owner!r} made it" if owner else "this engine did not make it"
+        origin = f"stack {owner!r} created it" if owner else "this engine did not create it"
         raise CommandError(f"{describe(live)} exists and {origin}: delete it, or deploy to another namespace")
 
 

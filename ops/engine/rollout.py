@@ -43,7 +43,7 @@ def wait(kube: Kube, item: Object, report: Callable[[str], None], progress: Prog
     while True:
         live = kube.get(item)
         if live is None:
-            raise CommandError(f"{describe(item)}: somebody deleted it while it was rolled out")
+            raise CommandError(f"{describe(item)}: was deleted during its rollout")
         if rollouts.is_rolled_out(live):
             return
         ready, idle = rollouts.ready_pods(live), progress.idle
@@ -54,7 +54,7 @@ def wait(kube: Kube, item: Object, report: Callable[[str], None], progress: Prog
             max_ready = max(ready, max_ready)
             progress.note()
         elif idle > TIMEOUT:
-            reasons = "; ".join(rollouts.reasons(kube, live)) or "nothing says why; see `kubectl logs`"
-            raise CommandError(f"{describe(item)}: {state}, and no more for {TIMEOUT:.0f} s: {reasons}")
+            reasons = "; ".join(rollouts.reasons(kube, live)) or "no reason found; see `kubectl logs`"
+            raise CommandError(f"{describe(item)}: {state}, and no progress for {TIMEOUT:.0f} s: {reasons}")
         report(state)
         time.sleep(POLL_INTERVAL)

@@ -1,4 +1,4 @@
-"""`python -m local.snapshots take | list | export | restore`, which are commands of `ha-counter` now."""
+"""`python -m local.snapshots take | list | export | restore`: the former names of `ha-counter` commands."""
 
 import argparse
 import sys
@@ -9,7 +9,7 @@ from tools.arguments import Parser
 
 
 def main() -> int:
-    parser = Parser(prog="python -m local.snapshots", description=__doc__, epilog="`ha-counter --help` has the others.")
+    parser = Parser(prog="python -m local.snapshots", description=__doc__, epilog="See `ha-counter --help` for more.")
     parser.add_argument("command", choices=["take", "list", "export", "restore"])
     add_arguments(parser)
     for option in ("snapshot", "file", "format", "count"):

@@ -60,7 +60,7 @@ def test_cluster_of_root_is_rejected_for_others(monkeypatch):
     assert existing_layout("test") == find_layout("test")
     monkeypatch.setattr("os.access", lambda *_: False)
 
-    with pytest.raises(CommandError, match="local cluster 'test' is for root only; use sudo"):
+    with pytest.raises(CommandError, match="local cluster 'test' requires root; use sudo"):
         existing_layout("test")
 
 

@@ -43,7 +43,7 @@ def test_unreachable_registry_is_rejected(engine, monkeypatch, message):
     monkeypatch.setattr(engine, "get_registry_data", Mock(side_effect=APIError(message)))
 
     with pytest.raises(
-        CommandError, match=r"'localhost:5001' does not answer .* `registry` in Pulumi\.dev.*STACK=kind"
+        CommandError, match=r"'localhost:5001' is unreachable, .* `registry` in Pulumi\.dev.*STACK=kind"
     ):
         check_registry(dev())
     check_registry(dev(imageDelivery="load"))

@@ -40,7 +40,9 @@ def test_objects_are_written_after_their_dependencies(listing_of_dev):
     files = render.as_files(listing_of_dev)
     assert [yaml.safe_load(text) for _, text in sorted(files.items())] == items
     [text] = [text for name, text in files.items() if name.endswith("deployment-counter-deployment.yaml")]
-    assert text.startswith("# To set before this is applied:\n# ${COUNTER_DIGEST}: sha256:... of the image `counter`")
+    assert text.startswith(
+        "# Replace these variables before you apply this file:\n# ${COUNTER_DIGEST}: sha256:... of the image `counter`"
+    )
 
 
 @pytest.mark.parametrize(

@@ -74,7 +74,7 @@ def test_other_field_managers_of_namespace_are_listed(kube):
     kube.put({**namespace_object("ours"), "metadata": {"name": "ours", "managedFields": [status]}})
     assert other_field_managers(kube, "theirs") == ["kubectl-create"]
     assert other_field_managers(kube, "ha-counter") == other_field_managers(kube, "nowhere") == []
-    assert other_field_managers(kube, "ours") == ["somebody unknown"], "controllers write to every namespace"
+    assert other_field_managers(kube, "ours") == ["an unknown client"], "controllers write to every namespace"
 
 
 def test_other_objects_are_listed_by_kind_and_name(kube):

@@ -83,8 +83,8 @@ def save_deployment(context, stack="dev", **outputs):
     [
         (True, False, [], "engine: {cli}"),
         (True, True, ["--engine=pulumi"], "engine: {cli}"),
-        (True, False, ["--engine=local"], "engine: local (as ENGINE=local says)"),
-        (True, True, [], "engine: local (it made what is deployed, which `pulumi` does not know)"),
+        (True, False, ["--engine=local"], "engine: local (chosen with ENGINE=local)"),
+        (True, True, [], "engine: local (it created this deployment, so `pulumi` has no state for it)"),
         (False, False, [], "engine: local (there is no `pulumi` on PATH)"),
     ],
 )
@@ -259,7 +259,7 @@ def test_up_reports_members_that_never_vote(command, members, monkeypatch, capsy
 
 @pytest.mark.usefixtures("engine")
 def test_failed_up_names_each_unready_workload_once(command, members, monkeypatch, capsys):
-    failure = "Deployment ha-counter/etcd-backup: 0 of 1 pods ready, and no more for 180 s: can't mount"
+    failure = "Deployment ha-counter/etcd-backup: 0 of 1 pods ready, and no progress for 180 s: can't mount"
     monkeypatch.setattr(BuiltinEngine, "up", Mock(side_effect=CommandError(failure)))
     make_unready(members, BACKUP, "can't mount")
     make_unready(members, NFS_SERVER, "no room")
@@ -480,8 +480,8 @@ def test_destroy_lists_what_it_deletes_and_asks(command, kube, monkeypatch, caps
     questions = answer_questions(monkeypatch, "n")
     assert command("destroy", "--context=kind") == 1
     assert questions[0].startswith(
-        "This deletes stack dev from context kind: the namespace ha-counter and what else is there (ConfigMap "
-        "ha-counter/mine) and the namespace ha-counter-nfs, and so the count and its snapshots.\n"
+        "This deletes stack dev from context kind: the namespace ha-counter and the other objects in it (ConfigMap "
+        "ha-counter/mine) and the namespace ha-counter-nfs, including the count and its snapshots.\n"
         "Neither replicas nor members tell the totals: etcd has no pod"
     )
     assert kube.deleted == []
@@ -619,7 +619,7 @@ def test_shared_namespace_is_kept_without_volumes(command, kube, capsys):
         "ConfigMap ha-counter/etcd-cluster",
         "Namespace ha-counter-nfs",
     ]
-    assert "The namespace ha-counter stays, without the volumes: kubectl-create made it" in capsys.readouterr().out
+    assert "The namespace ha-counter stays, without the volumes: kubectl-create created" in capsys.readouterr().out
 
 
 def test_failed_deletion_keeps_the_namespace(command, kube, monkeypatch):

@@ -106,8 +106,8 @@ def test_invalid_stack_name_is_rejected(stack):
         ("config:\n  nodePort: 1\nha-counter:namespace: staging", "`namespace` is at the top level"),
         ("Config:\n  ha-counter:namespace: staging", "`Config` is at the top level"),
         ("config:\n  ha_counter:namespace: staging", "Did you mean `ha-counter:namespace`"),
-        ("config: text", "`config` must hold keys and values"),
-        ("config: {<<: text}", "`<<` merges keys and values alone"),
+        ("config: text", "`config` must be a YAML mapping"),
+        ("config: {<<: text}", "`<<` can only merge mappings"),
         ("config: {namespace: [a, b]}", "namespace: is a list or a map, and must be a single value"),
         ("config:\n  namespace: a\n  namespace: b", "line 3: namespace is given twice"),
         ("config:\n  namespace: a\n  ha-counter:namespace: b", "line 3: namespace is given twice"),
@@ -133,7 +133,7 @@ def test_set_value_changes_nothing_else(file, before, encoding, newline):
 def test_set_value_leaves_unusual_file_to_user(file):
     file.write_text("config: {}")
 
-    with pytest.raises(CommandError, match=r"write this into it, below `config:`.*\n  ha-counter:namespace: .new."):
+    with pytest.raises(CommandError, match=r"add this line below `config:`.*\n  ha-counter:namespace: .new."):
         stack_config.set_value("dev", "namespace", "new")
 
 

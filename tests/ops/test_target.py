@@ -61,7 +61,7 @@ def test_deleting_command_rejects_ambiguous_cluster():
     assert context_of("--stack=work") == "kind-work", "there is no other"
     find_or_create("ha-counter")
 
-    with pytest.raises(CommandError, match="Repeat the command with CONTEXT=kind-work or CLUSTER=ha-counter"):
+    with pytest.raises(CommandError, match="Rerun the command with CONTEXT=kind-work or CLUSTER=ha-counter"):
         context_of("--stack=work")
     assert context_of("--stack=work", deletes=False) == "kind-work"
     assert context_of("--stack=work", "--context=kind-work") == "kind-work"

@@ -18,12 +18,12 @@ def test_unsupported_machine_gets_advice(monkeypatch):
     monkeypatch.setattr(sys, "platform", "linux")
     monkeypatch.setattr(platform, "machine", lambda: "x86_64")
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
-    with pytest.raises(CommandError, match=r"needs root .* use sudo, or let kind make one: `make up STACK=kind`"):
+    with pytest.raises(CommandError, match=r"needs root .* use sudo, or use a kind cluster: `make up STACK=kind`"):
         cluster.require_linux_root()
 
     monkeypatch.setattr(sys, "platform", "darwin")
     with pytest.raises(
-        CommandError, match=r"needs Linux on x86-64, this is .*; let kind make one: `make up STACK=kind`"
+        CommandError, match=r"needs Linux on x86-64, this is .*; use a kind cluster: `make up STACK=kind`"
     ):
         cluster.require_linux_root()
 

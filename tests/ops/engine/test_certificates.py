@@ -36,8 +36,8 @@ def test_dry_run_creates_no_key(write, preview):
 
     lines = preview(config)
 
-    assert "  PrivateKey key: would be made" in lines
-    assert "  Secret app/kept-(known after `up`): would be made" in lines
+    assert "  PrivateKey key: would be created" in lines
+    assert "  Secret app/kept-(known after `up`): would be created" in lines
     assert not config.certificates_file.exists()
 
 

@@ -144,7 +144,7 @@ pulumi.Stash("checked", input={value!r}, opts=pulumi.ResourceOptions(hooks=hooks
 
 
 @pytest.mark.parametrize(
-    ("labels", "origin"), [({}, "this engine did not make it"), ({STACK_LABEL: "other"}, "stack 'other' made it")]
+    ("labels", "origin"), [({}, "this engine did not create it"), ({STACK_LABEL: "other"}, "stack 'other' created it")]
 )
 def test_foreign_object_is_rejected_and_unchanged(write, up, preview, kube, labels, origin):
     up(write(CLUSTER))
@@ -296,4 +296,4 @@ def test_run_error_is_reported_and_bug_raised(write, up, kube):
 def test_unknown_resource_type_is_named(write, up):
     error = error_of(up, write(CLUSTER, 'pulumi.CustomResource("random:index/randomId:RandomId", "salt", {})'))
 
-    assert error == "resource salt: this engine can't make a random:index/randomId:RandomId; use the Pulumi CLI"
+    assert error == "resource salt: this engine can't create a random:index/randomId:RandomId; use the Pulumi CLI"

@@ -105,7 +105,7 @@ def test_stalled_rollout_gives_reasons(stuck):
     stuck.put({key: value for key, value in bare.items() if key not in ("type", "reason", "message")})
 
     message = rollout_error(stuck)
-    assert message.startswith("Deployment app/web: 1 of 3 pods ready, and no more for")
+    assert message.startswith("Deployment app/web: 1 of 3 pods ready, and no progress for")
     assert message.endswith(" s: web-1: exceeded quota; web-1-a: no network")
 
 
@@ -151,7 +151,7 @@ def test_claim_without_volume_gives_reason(stuck):
     fails = 'failed to provision volume with StorageClass "gp2": UnauthorizedOperation'
     stuck.put({**claim, "status": {"phase": "Pending"}})
     stuck.put(event("data", "WaitForPodScheduled", "waiting for pod web-1-a to be scheduled", kind="Normal"))
-    assert "nothing says why" in rollout_error(stuck)
+    assert "no reason found" in rollout_error(stuck)
 
     stuck.put(event("data", "ExternalProvisioning", waits, second=9, kind="Normal"))
     assert rollout_error(stuck).endswith(f" s: data: {waits}")
@@ -160,7 +160,7 @@ def test_claim_without_volume_gives_reason(stuck):
     assert rollout_error(stuck).endswith(f" s: data: {fails}")
 
     stuck.put({**claim, "status": {"phase": "Bound"}})
-    assert "nothing says why" in rollout_error(stuck)
+    assert "no reason found" in rollout_error(stuck)
 
 
 def test_failed_nfs_mount_suggests_other_volumes(stuck):
@@ -228,7 +228,7 @@ def test_pod_that_comes_and_goes_is_no_progress(kube, monkeypatch):
     def report(state):
         kube.put(workload({**ROLLED_OUT, "readyReplicas": 1 if state.startswith("2") else 2}))
 
-    with pytest.raises(CommandError, match="no more for 20 s"):
+    with pytest.raises(CommandError, match="no progress for 20 s"):
         rollout.wait(kube, workload({}), report, Progress())
 
 
@@ -251,7 +251,7 @@ def test_problem_that_is_over_is_no_reason(stuck, reason, later):
     stuck.put(event("web-1-a", reason, "for a moment"))
     assert "for a moment" in rollout_error(stuck)
     stuck.put(stuck.find("Pod", "web-1-a") | later)
-    assert "nothing says why" in rollout_error(stuck)
+    assert "no reason found" in rollout_error(stuck)
 
 
 def test_progress_of_another_workload_extends_wait(kube, monkeypatch):
@@ -267,11 +267,11 @@ def test_progress_of_another_workload_extends_wait(kube, monkeypatch):
         if len(reports) < 100:
             progress.note()
 
-    with pytest.raises(CommandError, match="no more for 20 s"):
+    with pytest.raises(CommandError, match="no progress for 20 s"):
         rollout.wait(kube, workload({}), report, progress)
     assert len(reports) > 100
 
 
 def test_deleted_workload_is_reported(kube):
-    with pytest.raises(CommandError, match="Deployment app/web: somebody deleted it"):
+    with pytest.raises(CommandError, match="Deployment app/web: was deleted during its rollout"):
         rollout.wait(kube, workload({}), lambda _: None, Progress())
