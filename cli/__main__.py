@@ -17,21 +17,21 @@ if TYPE_CHECKING:
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 
-_yes = click.option("--yes", "-y", is_flag=True, help="Don't ask.")
+_yes = click.option("--yes", "-y", is_flag=True, help="Skip the confirmation prompt.")
 _output = click.option(
     "--output",
     "-o",
     "output_format",
     type=click.Choice(["table", "json"], case_sensitive=False),
     default="table",
-    help="json is for programs.",
+    help="Output format.",
 )
 
 
 def _member_number(text: str) -> int:
     number = str(text).strip().lower().removeprefix("etcd-")
     if not number.isdecimal():
-        raise click.BadParameter(f"{text!r} is not a member: it must be like 1 or etcd-1")
+        raise click.BadParameter(f"{text!r} is not a member: it must be a number or a pod name, such as 1 or etcd-1")
     return int(number)
 
 
@@ -46,20 +46,23 @@ def _note_flag(context: click.Context, option: click.Parameter, value: str | Non
     """
     if value is not None:
         if not value.strip():
-            raise click.BadParameter("it is empty: give it a value, or leave it out")
+            raise click.BadParameter("the value is empty: pass a value, or omit the option")
         context.meta[str(option.name)] = value
 
 
 def _kubectl_flags(command: _Command) -> _Command:
     """Add kubectl's flags. They are accepted before and after the subcommand. If a flag is in both, the last wins."""
-    for names, metavar, default in (
-        (("--namespace", "-n"), "NAME", "the context's if it has a deployment, or else the only deployment's"),
-        (("--context",), "NAME", "the current context"),
-        (("--kubeconfig",), "FILE", "KUBECONFIG or ~/.kube/config"),
+    for names, metavar, help_text in (
+        (
+            ("--namespace", "-n"),
+            "NAME",
+            "Namespace of the deployment. [default: the context's namespace if a counter is deployed there, "
+            "otherwise the only namespace with a counter]",
+        ),
+        (("--context",), "NAME", "Kubeconfig context to use. [default: the current context]"),
+        (("--kubeconfig",), "FILE", "Path to the kubeconfig file. [default: KUBECONFIG or ~/.kube/config]"),
     ):
-        option = click.option(
-            *names, metavar=metavar, callback=_note_flag, expose_value=False, help=f"[default: {default}]"
-        )
+        option = click.option(*names, metavar=metavar, callback=_note_flag, expose_value=False, help=help_text)
         command = option(command)
     return command
 
@@ -112,7 +115,7 @@ class _Group(click.Group):
 @_kubectl_flags
 @click.version_option(package_name="ha-counter", message="%(prog)s %(version)s")
 def main() -> None:
-    """Operate a highly available counter. All it needs is a kubeconfig.
+    """Operate a highly available counter on Kubernetes. You need only a kubeconfig.
 
     \b
     Examples:
@@ -122,7 +125,7 @@ def main() -> None:
       ha-counter delete invoices-2019
 
     \b
-    For completion, add this to ~/.bashrc:
+    For shell completion, add this to ~/.bashrc:
       eval "$(_HA_COUNTER_COMPLETE=bash_source ha-counter)"
     """
 
@@ -131,7 +134,7 @@ def main() -> None:
 @_output
 @_with_deployment()
 def status(deployment: "Deployment", output_format: str) -> int:
-    """Show the count, what is wrong, and the state of each part. The exit code is 1 if something is wrong."""
+    """Show the count, any problems, and each component's state. Exits with 1 if there is a problem."""
     from cli.status import print_status
 
     return print_status(deployment, output_format)
@@ -142,7 +145,7 @@ def status(deployment: "Deployment", output_format: str) -> int:
 @_output
 @_with_deployment()
 def counters(deployment: "Deployment", prefix: str, output_format: str) -> None:
-    """List the counters' names and totals. With PREFIX, list only those whose names begin with it."""
+    """List the counters' names and totals. With PREFIX, list only the counters whose names begin with PREFIX."""
     from cli.counters import print_counters
 
     print_counters(deployment, prefix, output_format)
@@ -153,7 +156,7 @@ def counters(deployment: "Deployment", prefix: str, output_format: str) -> None:
 @_yes
 @_with_deployment(changes=True)
 def delete(deployment: "Deployment", name: str, yes: bool) -> None:
-    """Delete a counter. Shows its total, and asks."""
+    """Delete a counter. Shows the counter's total, and asks for confirmation first."""
     from cli.counters import delete
 
     delete(deployment, name.strip(), yes)
@@ -184,7 +187,10 @@ def snapshots(deployment: "Deployment", output_format: str) -> None:
 @click.option("--yes", "-y", is_flag=True, help="Overwrite the file if it exists.")
 @_with_deployment()
 def export(deployment: "Deployment", file: str, snapshot: str, yes: bool) -> None:
-    """Copy the data to a file. You can restore it here or elsewhere. The FILE - is standard output."""
+    """Export the data to a file.
+
+    You can restore the file to this deployment or to another one. If FILE is -, write to standard output.
+    """
     from cli.snapshots import export
 
     export(deployment, snapshot, file, yes)
@@ -192,23 +198,23 @@ def export(deployment: "Deployment", file: str, snapshot: str, yes: bool) -> Non
 
 @main.command(epilog="Example: ha-counter restore --file orders.db --count back")
 @click.argument("snapshot", default="")
-@click.option("--file", type=click.File("rb"), help="Restore an exported file. - is standard input.")
-@click.option("--empty", is_flag=True, help="Begin without any data.")
+@click.option("--file", type=click.File("rb"), help="Restore an exported file. Use - for standard input.")
+@click.option("--empty", is_flag=True, help="Restore an empty database.")
 @click.option(
     "--count",
     type=click.Choice(["back", "continue"], case_sensitive=False),
-    help="Whether the count goes back to the restored one, or continues from the one that the replicas remember. "
-    "[default: asks; back with --yes]",
+    help="back: roll the counters back to the restored totals. continue: keep any higher totals that the replicas "
+    "remember. [default: prompt, or back with --yes]",
 )
 @_yes
 @_with_deployment(changes=True)
 def restore(
     deployment: "Deployment", snapshot: str, file: BinaryIO | None, empty: bool, count: str | None, yes: bool
 ) -> None:
-    """Restore the data from a snapshot or a file. Says what that does to the count, and asks.
+    """Restore the data from a snapshot or a file. Shows how the counters will change, and asks for confirmation.
 
-    SNAPSHOT is a snapshot's name, or `latest` for the newest data that exist. Without SNAPSHOT, --file and --empty,
-    this waits for a restore that is under way.
+    SNAPSHOT is a snapshot's name, or `latest` for the newest available data. If you pass none of SNAPSHOT, --file and
+    --empty, the command waits for a restore that is already in progress.
     """
     from cli.restore import Choice, restore
 
@@ -220,7 +226,10 @@ def restore(
 @_yes
 @_with_deployment(changes=True)
 def replace_member(deployment: "Deployment", member: int, yes: bool) -> None:
-    """Replace a member that is permanently lost. N is that of the pod etcd-N. Asks first."""
+    """Replace an etcd member that is permanently lost.
+
+    N is the member's number, such as 1 for the pod etcd-1. Asks for confirmation first.
+    """
     from cli.replace_member import replace
 
     replace(deployment, member, yes)
@@ -231,7 +240,10 @@ def replace_member(deployment: "Deployment", member: int, yes: bool) -> None:
 @_yes
 @_with_deployment(changes=True)
 def move_member(deployment: "Deployment", member: int, yes: bool) -> None:
-    """Move a member to the best zone and node. N is that of the pod etcd-N. Asks first."""
+    """Move an etcd member to the best zone and node.
+
+    N is the member's number, such as 1 for the pod etcd-1. Asks for confirmation first.
+    """
     from cli.move_member import move
 
     move(deployment, member, yes)
@@ -239,15 +251,22 @@ def move_member(deployment: "Deployment", member: int, yes: bool) -> None:
 
 @main.command()
 def token() -> None:
-    """Print a new token for a client. Its hash goes into the config."""
+    """Generate a token for a client. Prints the token, and the hash to add to the client's `tokens` in the config."""
     print_token()
 
 
 @main.command(epilog="Example: ha-counter run --port 8080")
-@click.option("--port", metavar="PORT", default=run_defaults.PORT, show_default=True, help="Where it answers.")
-@click.option("--data", type=Path, metavar="FOLDER", default=run_defaults.FOLDER, show_default=True, help="Its data.")
+@click.option("--port", metavar="PORT", default=run_defaults.PORT, show_default=True, help="Port to listen on.")
+@click.option(
+    "--data",
+    type=Path,
+    metavar="FOLDER",
+    default=run_defaults.FOLDER,
+    show_default=True,
+    help="Folder for etcd's data and the logs.",
+)
 def run(port: str, data: Path) -> None:
-    """Start the counter on this machine, without Kubernetes. Ctrl-C ends it, and the next run goes on counting."""
+    """Run the counter on this machine, without Kubernetes. Ctrl-C stops it, and the next run resumes the count."""
     from cli.run.supervisor import run
 
     sys.exit(exit_code(lambda: run(port, data)))

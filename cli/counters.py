@@ -33,12 +33,12 @@ def delete(deployment: Deployment, name: str, yes: bool) -> None:
         )
     confirm(
         f"This deletes the counter {name} in {deployment.location}. Its total is {format_total(totals.of(name))} now. "
-        "If it is incremented again, it begins at 1, and repeats its numbers.",
+        "If it is incremented again, it restarts at 1, and returns duplicate values.",
         yes,
     )
     # Report the total at the time of deletion, because clients may have incremented it during the confirmation prompt.
     deleted = Totals(totals_in(etcdctl(kube, namespace, "del", "--prev-kv", key_of(name)), "prev_kvs"))
     total = f"its total was {format_total(deleted.of(name))}"
     if not deleted.by_name:
-        total = "somebody else has deleted it meanwhile"
+        total = "it had already been deleted by someone else"
     print(f"deleted {name} in {deployment.location}: {total}")

@@ -70,7 +70,9 @@ def find_deployment(kubeconfig: str, context: str, namespace: str) -> Deployment
     try:
         members = kube.list("apps/v1", "StatefulSet", selector=selector_of("etcd"))
     except RefusedError as error:
-        raise CommandError(missing if namespace else "other namespaces can't be searched: pass --namespace") from error
+        raise CommandError(
+            missing if namespace else "you lack permission to search all namespaces: pass --namespace"
+        ) from error
     namespaces = sorted(each["metadata"]["namespace"] for each in members)
     if not namespaces:
         raise CommandError(missing)

@@ -40,12 +40,13 @@ def _problems(deployment: Deployment) -> Iterator[str]:
                 elif pod["metadata"]["labels"]["app.kubernetes.io/name"] != "etcd":  # a member can be replaced
                     yield (
                         f"There is no backup until node {node} is back, because no available node can use the volume "
-                        f"of {name}. If it is permanently lost, replace the volume, as docs/placement.md shows"
+                        f"of {name}. If the node is permanently lost, replace the volume, as docs/placement.md shows"
                     )
     for node, names in movable_pods.items():
         yield (
-            f"Node {node} does not answer, and keeps the volume of {' and '.join(names)} from other nodes. Only if the "
-            f"node is certainly switched off, run `{deployment.kubectl_command('taint', 'node', node, OUT_OF_SERVICE)}`"
+            f"Node {node} does not answer, and keeps the volume of {' and '.join(names)} attached, so no other node "
+            "can use it. Only if you are sure that the node is powered off, run "
+            f"`{deployment.kubectl_command('taint', 'node', node, OUT_OF_SERVICE)}`"
         )
 
 

@@ -29,9 +29,9 @@ def move(deployment: Deployment, member: int, yes: bool) -> None:
     old_node = current.member_nodes[member]
     may_stay = old_node["metadata"]["name"] in current.best_nodes_for(member)
     confirm(
-        f"This moves etcd-{member} in {deployment.location}: it stops, its volume is deleted, and it gets "
-        "its data from the other members again. Counting continues, but depends on these members meanwhile."
-        + (" No node is better than its present one, so it may land there again." if may_stay else ""),
+        f"This moves etcd-{member} in {deployment.location}: the member stops, its volume is deleted, and it copies "
+        "the data from the other members. Counting continues, but depends on the other members until then."
+        + (" No node is better than its current node, so it may be scheduled there again." if may_stay else ""),
         yes,
     )
     _require_safe_move(deployment, member)  # the user may have taken minutes to answer
@@ -52,7 +52,7 @@ def _blocking_reason(deployment: Deployment, member: int) -> str:
     kube, namespace = deployment.kube, deployment.namespace
     current = placement.read(kube, namespace)
     if current.size < 3:
-        return "no other members could keep the count meanwhile. Set etcdMembers to 3 first"
+        return "there are no other members to keep the count during the move. Set etcdMembers to 3 first"
     if not current.prefers_other_zones:
         return "the deployed release does not spread members over zones. Run `pulumi up` first"
     status = cluster_record.controller_status(deployment)
@@ -66,7 +66,8 @@ def _blocking_reason(deployment: Deployment, member: int) -> str:
     if best_nodes == [node]:
         cordon = deployment.kubectl_command("cordon", node)
         return (
-            f"its node {node} is the best place, so it would land there again. To move it anyway, first run `{cordon}`"
+            f"its node {node} is the best place, so it would be scheduled there again. To move it anyway, first run "
+            f"`{cordon}`"
         )
     if not best_nodes:
         return "no node would accept it. Uncordon or add a node where the setting `spread` allows another member"
@@ -89,7 +90,7 @@ def _delete_and_wait_for_node(deployment: Deployment, member: int) -> None:
 
     title = f"etcd-{member} stops, and gets a new volume"
     with Steps([title]).shown() as steps, steps.step(title):
-        wait_for(f"{title}. `{deployment.command('status')}` says why", has_next_pod_a_node)
+        wait_for(f"{title}. For the cause, run `{deployment.command('status')}`", has_next_pod_a_node)
 
 
 def _check_new_place(deployment: Deployment, member: int, old_node: Node) -> None:
@@ -100,10 +101,10 @@ def _check_new_place(deployment: Deployment, member: int, old_node: Node) -> Non
     if is_crowded or node["metadata"]["name"] == old_node["metadata"]["name"]:
         cordon = deployment.kubectl_command("cordon", node["metadata"]["name"])
         raise CommandError(
-            f"etcd-{member} is healthy, but has landed on {_describe(node)}, "
-            f"{'which still has the quorum' if is_crowded else 'where it was before'}. The scheduler found no better "
-            "node with room, or the StorageClass chose for it (`volumeBindingMode` should be WaitForFirstConsumer). To "
-            f"keep the member off this node, run `{cordon}` first"
+            f"etcd-{member} is healthy, but was scheduled on {_describe(node)}, "
+            f"{'which still holds the quorum' if is_crowded else 'where it was before'}. The scheduler found no better "
+            "node with free capacity, or the StorageClass determined the node (`volumeBindingMode` should be "
+            f"WaitForFirstConsumer). To keep the member off this node, run `{cordon}` first"
         )
     print(f"etcd-{member} has moved from {_describe(old_node)} to {_describe(node)}")
     print_warning(deployment)

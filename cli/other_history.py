@@ -20,8 +20,8 @@ _OVERVIEW_TIMEOUT = 10.0
 
 _EFFECT = (
     "Each counter continues from the larger of its two totals, in a new count epoch, even if one history has deleted "
-    "it. Keys that only the other history knows count again if they are repeated. This deployment then writes to the "
-    "bucket. The other one must not count any more, or both return the same numbers."
+    "the counter. A retry with an idempotency key that only the other history knows is counted again. This deployment "
+    "then writes to the bucket. The other deployment must have stopped counting, or the two return duplicate values."
 )
 
 
@@ -39,24 +39,27 @@ def describe_risk(deployment: Deployment) -> str:
     except CommandError as error:
         if deployment.kube.get(named("Deployment", deployment.namespace, "etcd-backup")) is None:
             return ""
-        return f"Warning: backup or its bucket may have higher totals, and this restore may give them up ({error})."
+        return (
+            "Warning: the backup service or its bucket may have higher totals, and this restore may discard them "
+            f"({error})."
+        )
     # Release 1.1.0 lacks `is_readable`. A rehearsal needs no warning, because it never writes to the bucket.
     if bucket.get("is_readable", True) or bucket["read_only"] or bucket["has_other_history"]:
         return ""
-    problem = bucket["problem"] or "backup has not read it yet"
-    return f"Warning: the bucket may have higher totals, and this restore may give them up ({problem})."
+    problem = bucket["problem"] or "the backup service has not read the bucket yet"
+    return f"Warning: the bucket may have higher totals, and this restore may discard them ({problem})."
 
 
 def describe_dropped_totals(deployment: Deployment, restored: Totals, source: str) -> str:
     """Describe the other history's totals that `--count back` discards. Return "" if there is no other history."""
     if not exists(deployment):
         return ""
-    title = "totals in the bucket read"
+    title = "read the totals in the bucket"
     try:
         with Steps([title]).shown() as steps, steps.step(title):
             other = Totals(commands.totals_in_bucket(backup_client(deployment.kube, deployment.namespace)))
     except CommandError as error:
-        return f"The bucket has another history. Going back drops its totals, which can't be read: {error}."
+        return f"The bucket has another history. Rolling back discards its totals, which can't be read: {error}."
     return losses.describe_dropped(other, restored, source)
 
 
@@ -65,7 +68,7 @@ def confirm_merge(deployment: Deployment, yes: bool) -> None:
 
     Raises CommandError if the bucket can't be read, or if the user declines.
     """
-    backup, title = backup_client(deployment.kube, deployment.namespace), "totals of both histories read"
+    backup, title = backup_client(deployment.kube, deployment.namespace), "read the totals of both histories"
     with Steps([title]).shown() as steps, steps.step(title):
         other = Totals(commands.totals_in_bucket(backup))
         own = totals.read(deployment.kube, deployment.namespace)
@@ -76,7 +79,7 @@ def confirm_merge(deployment: Deployment, yes: bool) -> None:
     if yes:
         print(text, file=sys.stderr)
     else:
-        hint = "If the other deployment has stopped, say yes without being asked: --yes"
+        hint = "If the other deployment has stopped, confirm without a prompt by passing --yes"
         prompt(text, "Has the other deployment stopped? [y/N]", ("y", "yes"), hint)
 
 

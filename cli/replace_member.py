@@ -18,14 +18,14 @@ def replace(deployment: Deployment, member: int, yes: bool) -> None:
     request = cluster_record.read(kube, namespace).open_request
     if request is None:
         confirm(
-            f"This replaces etcd-{member} in {deployment.location}, whose node or volume must be "
-            "permanently lost: its pod and its volume claim are deleted. If the other members have no quorum, a new "
-            "epoch begins with the newest data that they or backup have, and data that only this member has are lost.",
+            f"This replaces etcd-{member} in {deployment.location}, and deletes its pod and its volume claim. Do this "
+            "only if its node or volume is permanently lost. If the other members have no quorum, a new epoch begins "
+            "with the newest data that they or the backup service have, and data that only this member has are lost.",
             yes,
         )
         request = cluster_record.write_request(kube, namespace, ManualRequest("", Wish.REPLACE, member=member))
     elif (request.wish, request.member) != (Wish.REPLACE, member):
         advice = deployment.complete_commands(f"wait until it is done, or withdraw it with `{WITHDRAW_COMMAND}`")
-        raise CommandError(f"`{cluster_record.command_for(deployment, request)}` is still under way: {advice}")
+        raise CommandError(f"`{cluster_record.command_for(deployment, request)}` is still in progress: {advice}")
     cluster_record.wait_until_healthy(deployment, request)
     placement.print_warning(deployment)

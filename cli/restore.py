@@ -21,14 +21,14 @@ from tools.steps import Steps
 
 LATEST = "latest"
 
-_SOURCES = "say what to restore: latest, a snapshot's name, --file FILE or --empty"
+_SOURCES = "specify what to restore: latest, a snapshot's name, --file FILE or --empty"
 
 # Values of `--count`: roll back to the restored totals, or continue from the totals that replicas remember.
 BACK = "back"
 CONTINUE = "continue"
 _EFFECTS = {
-    BACK: "The counters go back, and what was counted since then is lost.",
-    CONTINUE: "The counters continue with what the replicas remember.",
+    BACK: "The counters are rolled back to the restored totals, and all later increments are lost.",
+    CONTINUE: "The counters keep any higher totals that the replicas remember.",
 }
 
 
@@ -59,15 +59,15 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
     open_request, request = record.open_request, record.request
     if open_request is not None and open_request.wish is Wish.REPLACE:
         raise CommandError(
-            f"`{cluster_record.command_for(deployment, open_request)}` is still under way: run it again to wait for it"
+            f"`{cluster_record.command_for(deployment, open_request)}` is still in progress: rerun it to wait for it"
         )
     if source_count:
         request = cluster_record.write_request(kube, namespace, _confirmed_request(deployment, choice, yes))
     elif request is None or request.wish is Wish.REPLACE:
-        raise CommandError(f"no restore is under way: {_SOURCES}")
+        raise CommandError(f"no restore is in progress: {_SOURCES}")
     else:
         command = f"`{cluster_record.command_for(deployment, request)}`"
-        message = f"waiting for {command}" if open_request else f"{command} has ended; for another one, {_SOURCES}"
+        message = f"waiting for {command}" if open_request else f"{command} has finished; to restore again, {_SOURCES}"
         print(message, file=sys.stderr)
     # If the members have never started, there are no replicas to wait for. Only a running `pulumi up` creates them.
     has_replicas = bool(pods_of(kube, namespace, "counter"))
@@ -78,7 +78,7 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
     except KeyboardInterrupt:
         # Don't suggest rerunning the same command, because a second restore would undo the increments since the first.
         raise KeyboardInterrupt(
-            f"interrupted, but the restore goes on; `{deployment.command('restore')}` waits for it"
+            f"interrupted, but the restore continues; to wait for it, run `{deployment.command('restore')}`"
         ) from None
     print(f"restored: epoch {cluster_record.read(kube, namespace).epoch}\n{losses.describe_current(deployment)}")
     if not has_replicas:
@@ -108,8 +108,8 @@ def _chosen_snapshot(deployment: Deployment, choice: Choice) -> Snapshot:
     if choice.file:
         if choice.file.isatty():
             raise CommandError("--file - reads standard input, which is a terminal: redirect an exported file to it")
-        steps = Steps(["file sent to backup, and verified"])
-        with steps.shown(), steps.step("file sent to backup, and verified"):
+        steps = Steps(["upload and verify the file"])
+        with steps.shown(), steps.step("upload and verify the file"):
             return commands.upload(backup, choice.file)
     path = Path(choice.snapshot)
     if path.suffix or "/" in choice.snapshot or path.is_file():
@@ -117,7 +117,7 @@ def _chosen_snapshot(deployment: Deployment, choice: Choice) -> Snapshot:
         raise CommandError(f"{choice.snapshot!r} is not a snapshot's name. To restore a file, run `{command}`")
     snapshots: dict[str, Snapshot] = {each["name"]: each for each in commands.overview(backup)["snapshots"]}
     if choice.snapshot not in snapshots:
-        raise CommandError(f"there is no snapshot {choice.snapshot!r}; there are {', '.join([LATEST, *snapshots])}")
+        raise CommandError(f"there is no snapshot {choice.snapshot!r}; choose one of {', '.join([LATEST, *snapshots])}")
     return snapshots[choice.snapshot]
 
 
@@ -128,8 +128,8 @@ def _confirm_latest(deployment: Deployment, choice: Choice, yes: bool) -> None:
         other_history.confirm_merge(deployment, yes)
     elif not yes:
         confirm(
-            f"A new epoch of etcd begins in {deployment.location} with the newest data of backup and members, and the "
-            f"count continues.\n{losses.describe_current(deployment)}",
+            f"A new epoch of etcd begins in {deployment.location} with the newest data that the members or the backup "
+            f"service have, and the count continues.\n{losses.describe_current(deployment)}",
             yes,
         )
 
@@ -151,9 +151,9 @@ def _confirmed_answer(deployment: Deployment, snapshot: Snapshot | None, choice:
     if not answer:
         return confirmation.prompt(
             "\n".join([difference, *(f"{name}: {effect}" for name, effect in _EFFECTS.items())]),
-            f"Which? [{BACK}/{CONTINUE}/N]",
+            f"Roll back or continue? [{BACK}/{CONTINUE}/N]",
             [*_EFFECTS],
-            "To answer without being asked: --count back or --count continue, and --yes",
+            "To skip the prompt, pass --count back or --count continue, and --yes",
         )
     text = f"{difference}\n{_EFFECTS[answer]}"
     if yes:
@@ -167,6 +167,6 @@ def _totals_in(deployment: Deployment, snapshot: Snapshot) -> Totals:
     try:
         return Totals(commands.totals_in(backup_client(deployment.kube, deployment.namespace), snapshot["name"]))
     except CommandError as error:
-        reason = error if "named_counters" in snapshot else "it is of an earlier release"
-        problem = f"Backup does not tell the totals of the named counters to restore: {reason}."
+        reason = error if "named_counters" in snapshot else "it runs an earlier release"
+        problem = f"Could not read the snapshot's totals from the backup service: {reason}."
         return Totals({"": snapshot["count"]}, is_known=False, problem=problem)

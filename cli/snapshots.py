@@ -39,14 +39,14 @@ def export(deployment: Deployment, snapshot: str, file: str, overwrite: bool) ->
     if not path.parent.is_dir():
         raise CommandError(f"can't write {file}: there is no folder {path.parent}")
     backup = backup_client(deployment.kube, deployment.namespace)
-    steps = Steps(["file made", "file copied"])
+    steps = Steps(["create the export", "download the export"])
     # Get stdout's buffer now, because on a terminal the progress display replaces `sys.stdout` while it is shown.
     output = nullcontext(sys.stdout.buffer) if is_piped else _replacing(path)
     digest, size = hashlib.sha256(), 0
     with steps.shown():
-        with steps.step("file made"):
+        with steps.step("create the export"):
             exported = commands.export(backup, snapshot)
-        with steps.step("file copied") as report, output as sink:
+        with steps.step("download the export") as report, output as sink:
             for piece in commands.read_export(backup, exported):
                 digest.update(piece)
                 size += sink.write(piece)
@@ -56,7 +56,7 @@ def export(deployment: Deployment, snapshot: str, file: str, overwrite: bool) ->
     print(
         f"{file}: {exported['size']} bytes, {commands.describe_count(exported)}, made from {exported['source']}\n"
         f"sha256 {exported['sha256']}\n"
-        f"To go back to it: {deployment.command('restore', '--file', '-' if is_piped else file)}",
+        f"To restore it: {deployment.command('restore', '--file', '-' if is_piped else file)}",
         file=sys.stderr if is_piped else sys.stdout,
     )
 

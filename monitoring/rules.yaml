@@ -42,7 +42,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: More than 1.4 % of increments in {{ $labels.namespace }} get no value.
+          summary: More than 1.4 % of increments in {{ $labels.namespace }} are failing.
           runbook: docs/alerts.md#incrementsfail
       - alert: IncrementsFailNowAndThen
         expr: >-
@@ -52,7 +52,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: In the last six hours, more than 0.6 % of increments in {{ $labels.namespace }} got no value.
+          summary: In the last six hours, more than 0.6 % of increments in {{ $labels.namespace }} failed.
           runbook: docs/alerts.md#incrementsfailnowandthen
       - alert: IncrementsSlow
         expr: |-
@@ -76,7 +76,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The room for Idempotency-Keys and counters in {{ $labels.namespace }} will soon be full.
+          summary: The capacity for idempotency keys and counters in {{ $labels.namespace }} will soon be used up.
           runbook: docs/alerts.md#roomfillsup
       - alert: KeysRefused
         expr: sum by (namespace) (rate(counter_increments_total{outcome="no_room"}[5m])) > 0
@@ -84,14 +84,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            etcd in {{ $labels.namespace }} has no room for new Idempotency-Keys and counters, so they are rejected.
+            etcd in {{ $labels.namespace }} is out of capacity, so new idempotency keys and counters are rejected.
           runbook: docs/alerts.md#keysrefused
       # This needs its own alert, because one invalid counter among many would barely affect the overall error rate.
       - alert: TotalInvalid
         expr: sum by (namespace) (rate(counter_increments_total{outcome="spoilt"}[5m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: A counter in {{ $labels.namespace }} can't be raised, because its total in etcd is not a number.
+          summary: A counter in {{ $labels.namespace }} can't be incremented, because its total in etcd is not a number.
           runbook: docs/alerts.md#totalinvalid
 
   - name: ha-counter pods
@@ -101,7 +101,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Prometheus finds no pod of the counter, so no other alert can fire.
+          summary: Prometheus has discovered no ha-counter pods, so no other alert can fire.
           runbook: docs/alerts.md#nothingwatched
       # Prometheus has no targets for pods that wait for a node. So this alert looks for workloads that had targets
       # within the last day. A namespace without any targets was taken down.
@@ -115,18 +115,18 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: No pod of {{ $labels.app_kubernetes_io_name }} in {{ $labels.namespace }} answers.
+          summary: No {{ $labels.app_kubernetes_io_name }} pod in {{ $labels.namespace }} is reachable.
           description: &lost_node >-
-            A lost node may keep a volume from other nodes. Only if the node is certainly switched off, run
+            A volume may still be attached to a lost node, so that no other node can use it. `ha-counter status` names
+            the node. Only if you are sure that the node is powered off, run
             `kubectl taint node NAME node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`.
-            `ha-counter status` names it.
           runbook: docs/alerts.md#workloadsilent
       - alert: PodSilent
         expr: up{app_kubernetes_io_part_of="ha-counter"} == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Pod {{ $labels.pod }} in {{ $labels.namespace }} does not answer.
+          summary: Pod {{ $labels.pod }} in {{ $labels.namespace }} is unreachable.
           runbook: docs/alerts.md#podsilent
       # The window is 30 minutes, because Kubernetes backs off for up to five minutes between restarts.
       - alert: CrashLoop
@@ -238,7 +238,7 @@ groups:
         expr: namespace:count_epoch:max > min_over_time(namespace:count_epoch:max[1h])
         labels: {severity: warning}
         annotations:
-          summary: Increments in {{ $labels.namespace }} may have been lost, and their values may be returned again.
+          summary: Increments in {{ $labels.namespace }} may have been lost, so clients may get duplicate values.
           runbook: docs/alerts.md#valuesmayrepeat
 
   - name: ha-counter backup
@@ -278,7 +278,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The volume for snapshots in {{ $labels.namespace }} is nearly full.
+          summary: The snapshot volume in {{ $labels.namespace }} is nearly full.
           runbook: docs/alerts.md#backupvolumenearlyfull
       # The backup service exports exactly one `backup_offsite_problem` series. If uploads are only slow, its reason is
       # "none".
@@ -303,5 +303,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Backup in {{ $labels.namespace }} has a lasting problem with its bucket: {{ $labels.reason }}."
+          summary: >-
+            The backup service in {{ $labels.namespace }} has a persistent problem with its bucket:
+            {{ $labels.reason }}.
           runbook: docs/alerts.md#offsiteproblemlasts

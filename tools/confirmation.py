@@ -10,7 +10,7 @@ from ha_counter.errors import CommandError
 def confirm(consequence: str, yes: bool, yes_option: str = "--yes") -> None:
     """Ask for confirmation, unless `yes` is set. Raises CommandError if the user declines, or there is no terminal."""
     if not yes:
-        prompt(consequence, "Go on? [y/N]", ("y", "yes"), f"To say yes without being asked: {yes_option}")
+        prompt(consequence, "Proceed? [y/N]", ("y", "yes"), f"To confirm without a prompt, pass {yes_option}")
 
 
 def prompt(consequences: str, question: str, answers: Sequence[str], hint: str) -> str:

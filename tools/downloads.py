@@ -24,7 +24,7 @@ def download(url: str, sha256: str, folder: Path, progress: Callable[[str], None
     if digest.hexdigest() != sha256:
         raise CommandError(
             f"the download of {url} is incomplete or was changed: its SHA-256 is {digest.hexdigest()}, and must be "
-            f"{sha256}. Nothing was installed. Repeat the command"
+            f"{sha256}. Nothing was installed. Run the command again"
         )
     return file
 
@@ -38,5 +38,5 @@ def chunks(url: str) -> Iterator[bytes]:
     except (OSError, http.client.HTTPException) as error:
         raise CommandError(
             f"can't download {url}: {error}. Check the network and the variables HTTPS_PROXY and SSL_CERT_FILE, and "
-            "repeat the command"
+            "run the command again"
         ) from error

@@ -11,7 +11,7 @@ from types import TracebackType
 
 from ha_counter.errors import CommandError
 
-_INTERRUPTED = "interrupted; the same command goes on from here"
+_INTERRUPTED = "interrupted; run the same command again to resume"
 
 
 def print_uncaught(error_type: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:

@@ -57,7 +57,7 @@ def _install_release(progress: Callable[[str], None]) -> Path:
     """Return the `bin` folder of the official Go release, downloading the release first if it is not cached."""
     machine = f"{platform.system()} {platform.machine()}"
     if machine not in RELEASES:
-        raise CommandError(f"there is no download of Go for {machine}")
+        raise CommandError(f"no Go download is available for {machine}")
     go_platform, sha256 = RELEASES[machine]
     target = cache_root() / f"go-{sha256[:12]}"
     with locks.held(cache_root() / "go.lock"):

@@ -20,7 +20,7 @@ def held(file: Path) -> Iterator[None]:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             lock.seek(0)
-            holder = lock.read().strip() or "it does not say which"
+            holder = lock.read().strip() or "unknown process"
             print(f"waiting for another command to finish: {holder}", file=sys.stderr)
             fcntl.flock(lock, fcntl.LOCK_EX)
         lock.truncate(0)

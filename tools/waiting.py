@@ -29,5 +29,5 @@ def wait_for(description: str, poll: Callable[[], _Value | None], timeout: float
         except CommandError as error:
             reason = f" ({error})"
         if time.monotonic() > deadline:
-            raise CommandError(f"not within {timeout:.0f} s: {description}{reason}")
+            raise CommandError(f"timed out after {timeout:.0f} s waiting for: {description}{reason}")
         time.sleep(INTERVAL)

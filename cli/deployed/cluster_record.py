@@ -62,7 +62,7 @@ def command_for(deployment: Deployment, request: ManualRequest) -> str:
         Wish.SNAPSHOT: deployment.command("restore", request.snapshot),
         Wish.EMPTY: deployment.command("restore", "--empty"),
         Wish.REPLACE: deployment.command("replace-member", str(request.member)),
-        Wish.MEMBER: f"a restore of what etcd-{request.member} has",
+        Wish.MEMBER: f"a restore from the data of etcd-{request.member}",
     }[request.wish]
 
 
@@ -86,7 +86,7 @@ def _is_healthy(kube: Kube, namespace: str, request: ManualRequest | None) -> bo
     """
     record = read(kube, namespace)
     if request is not None and record.request != request:
-        raise CommandError("the request does not go on: it was withdrawn, or replaced by another command")
+        raise CommandError("the request was canceled: it was withdrawn, or replaced by another command")
     size = member_count(kube, namespace)
     if (request is not None and record.open_request is not None) or record.voters != frozenset(range(size)):
         return False
@@ -109,6 +109,8 @@ def wait_until_healthy(
             except CommandError as error:
                 status = str(error)
             if time.monotonic() > deadline:
-                raise CommandError(f"not done within {TIMEOUT:.0f} s, but it goes on. The controller says: {status}")
+                raise CommandError(
+                    f"timed out after {TIMEOUT:.0f} s, but the operation continues. The controller says: {status}"
+                )
             report(status)
             time.sleep(POLL_INTERVAL)

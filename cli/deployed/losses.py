@@ -15,7 +15,7 @@ def describe_current(deployment: Deployment) -> str:
     current = totals.read(deployment.kube, deployment.namespace, _MAX_LISTED)
     lines = []
     if rows := [(name, format_total(current.of(name))) for name in current.by_name if name or current.of(name)]:
-        lines = ["These counters are there now:", *_table(rows, current.omitted)]
+        lines = ["Current counters:", *_table(rows, current.omitted)]
     elif current.is_known:
         lines = ["There are no counters."]
     return "\n".join(filter(None, [*lines, current.problem]))
@@ -27,7 +27,7 @@ def describe_difference(current: Totals, restored: Totals, location: str, source
     for name in sorted({*current.by_name, *restored.by_name}):
         now, there = current.of(name), restored.of(name)
         if _may_be_ahead(now, there):
-            rows.append((name, f"{format_total(now)} now,", f"{format_total(there)} there"))
+            rows.append((name, f"{format_total(now)} now,", f"{format_total(there)} in {source}"))
         else:
             behind += now != there
     problems = [each.problem for each in (current, restored) if each.problem]
@@ -38,7 +38,7 @@ def describe_difference(current: Totals, restored: Totals, location: str, source
     else:
         lines = [f"No counter in {location} is ahead of {source} now."]
     if behind:
-        lines.append(f"Counters that are higher in {source}, and go up: {behind:,}.")
+        lines.append(f"Counters that are higher in {source}, and will be raised: {behind:,}.")
     return "\n".join([*lines, *problems])
 
 
@@ -62,7 +62,7 @@ def describe_dropped(other: Totals, restored: Totals, source: str) -> str:
     ]
     if not rows:
         return f"The bucket has another history, but none of its counters is ahead of {source}."
-    return "\n".join(["The bucket has another history. Going back drops these totals:", *_table(rows)])
+    return "\n".join(["The bucket has another history. Rolling back discards these totals:", *_table(rows)])
 
 
 def _may_be_ahead(total: Total, restored: Total) -> bool:

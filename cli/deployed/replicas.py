@@ -26,7 +26,7 @@ def wait_until_counting(kube: Kube, namespace: str) -> None:
                 call_pod(kube, pod, 8080, "GET", "/healthz")
         return True
 
-    wait_for("all replicas count", can_count)
+    wait_for("all replicas are ready to count", can_count)
 
 
 def status(kube: Kube, namespace: str) -> dict[str, Any]:

@@ -50,7 +50,9 @@ def read(kube: Kube, namespace: str, limit: int = 0) -> Totals:
         stored = read_stored(kube, namespace, limit=limit)
     except CommandError as error:
         if count is None:
-            return Totals({}, is_known=False, problem=f"Neither replicas nor members tell the totals: {error}.")
+            return Totals(
+                {}, is_known=False, problem=f"Could not read the totals from the replicas or from etcd: {error}."
+            )
         return Totals({"": count}, is_known=False, problem=f"The named counters can't be read: {error}.")
     if count is None and stored.of("") != "invalid":
         problem = "The replicas don't answer, and may remember higher totals than etcd has."

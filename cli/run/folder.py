@@ -35,8 +35,8 @@ def first_port(folder: Path, clients_port: int) -> int:
     if not file.exists():
         if any(data_dir.exists() for data_dir in _data_dirs(folder)):
             raise CommandError(
-                f"{file} is missing, and with other ports, the members could reach those of another folder. Put the "
-                f"file back, or delete {folder} to begin a new count"
+                f"{file} is missing. With different ports, the members could connect to the members of another data "
+                f"folder. Restore the file, or delete {folder} to start a new count"
             )
         free = (one for one in random.sample(PORTS, k=100) if not _taken_ports(one))
         first = next(one for one in free if clients_port not in range(one, one + PORT_COUNT))
@@ -66,13 +66,13 @@ def ports_reserved(folder: Path, first: int) -> Iterator[None]:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             raise CommandError(
-                f"the counter of {folder} runs already, in this checkout or in a copy of it. End that one first. For a "
-                f"separate counter in a copy, delete the copy's {folder}"
+                f"the counter in {folder} is already running, from this checkout or a copy of it. Stop it first. To "
+                f"run a separate counter in a copy, delete the copy's {folder}"
             ) from None
         if taken := _taken_ports(first):
             raise CommandError(
-                f"the members and replicas in {folder} need ports of {LOCALHOST} that are taken. "
-                f"`lsof -i :{','.join(map(str, taken))}` names the processes"
+                f"the members and replicas in {folder} need ports on {LOCALHOST} that are already in use. "
+                f"`lsof -i :{','.join(map(str, taken))}` shows which processes use them"
             )
         yield
 
@@ -95,8 +95,8 @@ def require_compatible_etcd(etcd: Path, folder: Path) -> None:
     version = commands.version(etcd, "--version")
     if version < versions.parse(min_version):
         raise CommandError(
-            f"{etcd} is too old for the data in {folder}, which need etcd {min_version} or later: install that, or "
-            "take it off PATH, and one is built"
+            f"{etcd} is too old for the data in {folder}, which need etcd {min_version} or later: install a newer "
+            "etcd, or remove this one from PATH so that etcd is built from source"
         )
     files.write(file, versions.format_version(version))
 

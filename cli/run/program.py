@@ -48,7 +48,7 @@ class Program:
             guard = _start_guard(process.pid)
             if last_end:
                 # Print in a thread, because printing blocks while nothing reads stdout, for example after Ctrl-S.
-                text = f"{last_end}, and runs again as {process.pid}; its log: {self.log_file}"
+                text = f"{last_end}, and was restarted as process {process.pid}; its log: {self.log_file}"
                 asyncio.get_running_loop().run_in_executor(None, safe_print, text)
             try:
                 code = await process.wait()
@@ -61,7 +61,7 @@ class Program:
                 raise
             finally:
                 guard.communicate(b"ended\n")
-            reason = f"was ended by {signal.Signals(-code).name}" if code < 0 else f"ended with exit code {code}"
+            reason = f"was killed by {signal.Signals(-code).name}" if code < 0 else f"exited with code {code}"
             last_end = f"{self.name} (process {process.pid}) {reason}"
             await asyncio.sleep(_BACKOFF)
 

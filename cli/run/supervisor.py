@@ -60,7 +60,7 @@ def run(port_text: str, folder: Path) -> None:
         try:
             asyncio.run(_serve_until_signal(listener, folder, str(etcd), first))
         except asyncio.CancelledError:
-            print("\nended; the next run goes on counting")
+            print("\nstopped; the next run resumes the count")
 
 
 def _listen(port: int) -> socket.socket:
@@ -116,10 +116,10 @@ def _welcome(url: str, programs: Sequence[Program]) -> str:
     return f"""The counter answers at {url}. Try:
   curl {url}/increment
   curl {url}/fetch
-Its page shows how it is: {url}/
+Status page: {url}/
 Kill any of its processes, and nothing is lost:
 {processes}
-Ctrl-C ends it."""
+Press Ctrl-C to stop."""
 
 
 def _member(number: int, ports: Sequence[int], folder: Path, etcd: str) -> Program:

@@ -30,8 +30,8 @@ def test_help_imports_no_client():
     ("words", "message"),
     [
         (["replace-member", "1"], f"replaces etcd-1 in namespace {NAMESPACE} of context prod"),
-        (["restore", "latest"], "To say yes without being asked: --yes"),
-        (["restore", "--empty", "--yes", "--namespace="], "it is empty"),
+        (["restore", "latest"], "To confirm without a prompt, pass --yes"),
+        (["restore", "--empty", "--yes", "--namespace="], "the value is empty"),
         (["restore", "--empt", "--yes"], "No such option"),
         (["replace-member", "one", "--yes"], "'one' is not a member"),
         (["delete", "", "--yes"], "NAME is empty"),
@@ -48,7 +48,7 @@ def test_question_goes_to_standard_error(run, capsys, monkeypatch):
     monkeypatch.setattr(sys.stdin, "isatty", lambda: True)
     assert run("replace-member", "1") == 1
     output = capsys.readouterr()
-    assert ("Go on? [y/N]" in output.err, output.out) == (True, "")
+    assert ("Proceed? [y/N]" in output.err, output.out) == (True, "")
 
 
 def test_ctrl_c_ends_the_command_by_its_signal(tmp_path):

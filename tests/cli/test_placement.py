@@ -64,10 +64,10 @@ def test_status_suggests_move_once_zone_is_back(run, monkeypatch, capsys, taint,
 @pytest.mark.parametrize(
     ("member_nodes", "pod_spec", "yes", "reason"),
     [
-        ("a1", {"affinity": {}}, True, "no other members could keep the count"),
+        ("a1", {"affinity": {}}, True, "no other members to keep the count"),
         ("a1 a1 b1", {}, True, "does not spread members over zones. Run `pulumi up` first"),
         ("a1 a1 gone1", {"affinity": {}}, True, "all members must be ready"),
-        ("a1 a1 b1", {"affinity": {}}, False, "This moves etcd-0 in namespace .* meanwhile. To say yes"),
+        ("a1 a1 b1", {"affinity": {}}, False, "This moves etcd-0 in namespace .* until then. To confirm"),
         ("a1 b1 c1", {"affinity": {}}, True, "its node a1 is the best place.* cordon a1`"),
     ],
 )
@@ -84,5 +84,5 @@ def test_question_says_that_member_may_stay(monkeypatch):
     kube = deployed("a1 a2 b1 c1", "a1 b1 c1", affinity={})
     monkeypatch.setattr(cluster_record, "controller_status", lambda *_: {"row": "all_well"})
 
-    with pytest.raises(CommandError, match="it may land there again"):
+    with pytest.raises(CommandError, match="it may be scheduled there again"):
         move_member.move(Deployment(kube, "ha-counter"), 0, yes=False)

@@ -34,7 +34,7 @@ def test_restore_is_requested_and_awaited(run, kube, capsys, words, request_):
     assert kube.manual_requests == [request_]
     assert capsys.readouterr().out.splitlines() == [
         "restored: epoch 2",
-        "These counters are there now:",
+        "Current counters:",
         "  (no name)      12",
         "  credit-notes  351",
         "  invoices        7",
@@ -44,13 +44,13 @@ def test_restore_is_requested_and_awaited(run, kube, capsys, words, request_):
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        (["latest"], "the count continues.\nThese counters are there now:\n  (no name)      12\n  credit"),
-        (["snapshot-1"], "  credit-notes  351 now, 311 there\nback: The counters go back, and what was"),
-        ([f"--file={__file__}", "--count=back"], "ahead of the file:\n  (no name)      12 now,  10 there\n  credit"),
-        (["--empty", "--count=back"], "  invoices        7 now, 0 there\nThe counters go back, and what was counted"),
-        (["snapshot-3"], "no snapshot 'snapshot-3'; there are latest, snapshot-1, snapshot-2"),
+        (["latest"], "the count continues.\nCurrent counters:\n  (no name)      12\n  credit"),
+        (["snapshot-1"], "  credit-notes  351 now, 311 in the snapshot\nback: The counters are rolled back"),
+        ([f"--file={__file__}", "--count=back"], "ahead of the file:\n  (no name)      12 now,  10 in the file\n"),
+        (["--empty", "--count=back"], "  invoices        7 now, 0 in empty data\nThe counters are rolled back"),
+        (["snapshot-3"], "no snapshot 'snapshot-3'; choose one of latest, snapshot-1, snapshot-2"),
         (["latest", "--count=back"], "with latest, the count always continues"),
-        ([], "say what to restore: latest, a snapshot's name, --file FILE or --empty"),
+        ([], "specify what to restore: latest, a snapshot's name, --file FILE or --empty"),
         (
             ["my count.db"],
             f"To restore a file, run `ha-counter restore --file 'my count.db' {FLAGS}`",
@@ -104,7 +104,7 @@ def test_going_back_lists_dropped_totals_of_bucket(run, kube, capsys, monkeypatc
     kube.totals = {"": 10, "invoices": 7}
     run("restore", f"--file={__file__}", *words)
     assert (
-        "The bucket has another history. Going back drops these totals:\n"
+        "The bucket has another history. Rolling back discards these totals:\n"
         "  (no name)     12 in the bucket, 10 in the file\n"
         "  invoices   1,000 in the bucket,  7 in the file\n"
         "  refunds        2 in the bucket,  0 in the file\n"
@@ -120,14 +120,14 @@ def test_restore_warns_about_unreachable_bucket(run, backup, capsys, bucket, war
     status = {"is_readable": False, "read_only": False, "has_other_history": False, "problem": "it is away", **bucket}
     backup.overview = Mock(return_value=backup.overview("") | {"offsite": status})
     assert run("restore", "--empty", "--count=continue", "--yes") == 0
-    assert ("this restore may give them up (it is away)" in capsys.readouterr().err) == warns
+    assert ("this restore may discard them (it is away)" in capsys.readouterr().err) == warns
 
 
 def test_restore_warns_while_backup_loads_data(run, kube, backup, capsys):
     kube.put(named("Deployment", NAMESPACE, "etcd-backup"))
     backup.overview = Mock(side_effect=SnapshotError("backup is looking for newer data"))
     assert run("restore", "--empty", "--count=continue", "--yes") == 0
-    assert "may give them up (etcd-backup: backup is looking for newer data)" in capsys.readouterr().err
+    assert "may discard them (etcd-backup: backup is looking for newer data)" in capsys.readouterr().err
 
 
 @pytest.mark.usefixtures("backup")
@@ -140,11 +140,11 @@ def test_restore_without_replicas_does_not_await_them(run, kube, capsys):
 @pytest.mark.usefixtures("backup")
 def test_restore_with_yes_prints_what_is_lost(run, capsys):
     assert run("restore", "snapshot-1", "--yes") == 0
-    assert "  credit-notes  351 now, 311 there\n" in capsys.readouterr().err
+    assert "  credit-notes  351 now, 311 in the snapshot\n" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
-    ("named", "reason"), [(NAMED, "etcd-backup: out of memory"), ({}, "it is of an earlier release")]
+    ("named", "reason"), [(NAMED, "etcd-backup: out of memory"), ({}, "it runs an earlier release")]
 )
 def test_totals_that_backup_withholds_are_unknown(run, backup, monkeypatch, named, reason):
     monkeypatch.setattr(fake_backup, "NAMED", named)
@@ -153,12 +153,12 @@ def test_totals_that_backup_withholds_are_unknown(run, backup, monkeypatch, name
     assert run("restore", "snapshot-1", "--count=back") == 1
     assert questions[0].splitlines() == [
         "These counters in namespace ha-counter of context prod may be ahead of the snapshot:",
-        "  (no name)      12 now,      10 there",
-        "  credit-notes  351 now, unknown there",
-        "  invoices        7 now, unknown there",
-        f"Backup does not tell the totals of the named counters to restore: {reason}.",
-        "The counters go back, and what was counted since then is lost.",
-        "Go on? [y/N] ",
+        "  (no name)      12 now,      10 in the snapshot",
+        "  credit-notes  351 now, unknown in the snapshot",
+        "  invoices        7 now, unknown in the snapshot",
+        f"Could not read the snapshot's totals from the backup service: {reason}.",
+        "The counters are rolled back to the restored totals, and all later increments are lost.",
+        "Proceed? [y/N] ",
     ]
 
 
@@ -172,7 +172,9 @@ def test_interrupted_restore_can_be_awaited_again(run, kube, capsys, monkeypatch
     kube.record = Record(1, voters=frozenset(range(3)), request=ManualRequest("a", Wish.EMPTY))
     sleep = Mock(side_effect=KeyboardInterrupt)
     monkeypatch.setattr("cli.deployed.cluster_record.time", SimpleNamespace(monotonic=lambda: 0.0, sleep=sleep))
-    with pytest.raises(KeyboardInterrupt, match="the restore goes on; `ha-counter restore --context prod"):
+    with pytest.raises(
+        KeyboardInterrupt, match="the restore continues; to wait for it, run `ha-counter restore --context"
+    ):
         run("restore")
     assert f"waiting for `ha-counter restore --empty {FLAGS}`\n" in capsys.readouterr().err
 
@@ -181,7 +183,7 @@ def test_interrupted_restore_can_be_awaited_again(run, kube, capsys, monkeypatch
 
     assert run("restore") == 0, "the restore may have ended before this command"
     output = capsys.readouterr()
-    assert f"`ha-counter restore --empty {FLAGS}` has ended; for another one, say" in output.err
+    assert f"`ha-counter restore --empty {FLAGS}` has finished; to restore again, specify" in output.err
     assert "restored: epoch 2" in output.out
 
 

@@ -90,4 +90,4 @@ os.kill(os.getpid(), 2)
 def test_interruption_prints_one_line(program, code):
     command = [sys.executable, "-c", program]
     completed = subprocess.run(command, cwd=CHECKOUT, capture_output=True, text=True, check=False, timeout=50)
-    assert (completed.returncode, completed.stderr) == (code, "interrupted; the same command goes on from here\n")
+    assert (completed.returncode, completed.stderr) == (code, "interrupted; run the same command again to resume\n")

@@ -61,5 +61,5 @@ def test_mac_downloads_the_release_once(machine, monkeypatch):
 def test_other_machine_is_named(machine):
     machine("FreeBSD", "amd64")
 
-    with pytest.raises(CommandError, match="no download of Go for FreeBSD amd64"):
+    with pytest.raises(CommandError, match="no Go download is available for FreeBSD amd64"):
         go_compiler.find(print)

@@ -85,7 +85,7 @@ class Kube(Cluster):
         if status.get("status") != "Success":
             last_error = channels[STDERR_CHANNEL].decode(errors="replace").strip().rpartition("\n")[2]
             reason = last_error or status.get("message", "the connection was lost")
-            raise CommandError(f"Pod {namespace}/{pod}: {command[0]} has failed: {reason}")
+            raise CommandError(f"Pod {namespace}/{pod}: {command[0]} failed: {reason}")
         return channels[STDOUT_CHANNEL].decode(errors="replace")
 
     def _open(self, namespace: str, pod: str, subresource: str, query: Mapping[str, Any], failure: str) -> WebSocket:
@@ -95,7 +95,7 @@ class Kube(Cluster):
         except WebSocketBadStatusException as error:
             reason = refusal_reason(error.status_code, error.resp_body or b"")
             if error.status_code == HTTPStatus.FORBIDDEN:
-                reason += f". You need the rights `get` and `create` on pods/{subresource}"
+                reason += f". You need the permissions `get` and `create` on pods/{subresource}"
             raise CommandError(f"Pod {namespace}/{pod}: {failure}: {reason}") from error
         except (WebSocketException, OSError) as error:
             raise CommandError(f"Pod {namespace}/{pod}: {failure}: {error}") from error

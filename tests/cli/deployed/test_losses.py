@@ -12,7 +12,7 @@ from tests.app.fake_http_server import FakeHttpServer, json_answer
 from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment
 
 NO_REPLICA = "The replicas don't answer, and may remember higher totals than etcd has."
-NOBODY = "Neither replicas nor members tell the totals: no leader."
+NOBODY = "Could not read the totals from the replicas or from etcd: no leader."
 
 
 @pytest.fixture
@@ -35,17 +35,17 @@ def deploy():
 @pytest.mark.parametrize(
     ("stored", "count", "lines"),
     [
-        ({"credit-notes": 351}, 0, ["These counters are there now:", "  credit-notes  351"]),
+        ({"credit-notes": 351}, 0, ["Current counters:", "  credit-notes  351"]),
         ({}, 0, ["There are no counters."]),
-        ({}, 42, ["These counters are there now:", "  (no name)  42"]),  # a release without named counters
-        ({"": "x"}, None, ["These counters are there now:", "  (no name)  invalid"]),
-        ({"credit-notes": 351}, None, ["These counters are there now:", "  credit-notes  351", NO_REPLICA]),
+        ({}, 42, ["Current counters:", "  (no name)  42"]),  # a release without named counters
+        ({"": "x"}, None, ["Current counters:", "  (no name)  invalid"]),
+        ({"credit-notes": 351}, None, ["Current counters:", "  credit-notes  351", NO_REPLICA]),
         ({}, None, [NO_REPLICA]),
         ("forbidden", 0, ["The named counters can't be read: forbidden."]),
         (
             "forbidden",
             4,
-            ["These counters are there now:", "  (no name)  4", "The named counters can't be read: forbidden."],
+            ["Current counters:", "  (no name)  4", "The named counters can't be read: forbidden."],
         ),
         ("no leader", None, [NOBODY]),
     ],
@@ -71,7 +71,10 @@ def test_only_first_ten_counters_are_listed(deploy, number, last_line):
             {"a": 1},
             0,
             {"a": 2, "b": 3},
-            ["No counter in prod is ahead of the file now.", "Counters that are higher in the file, and go up: 2."],
+            [
+                "No counter in prod is ahead of the file now.",
+                "Counters that are higher in the file, and will be raised: 2.",
+            ],
         ),
         (
             {"a": "x", "b": 1200},
@@ -79,15 +82,15 @@ def test_only_first_ten_counters_are_listed(deploy, number, last_line):
             {"a": 3, "b": None},
             [
                 "These counters in prod are ahead of the file:",
-                "  a  invalid now,       3 there",
-                "  b    1,200 now, invalid there",
+                "  a  invalid now,       3 in the file",
+                "  b    1,200 now, invalid in the file",
             ],
         ),
         (
             "no leader",
             None,
             {"a": 3},
-            ["These counters in prod may be ahead of the file:", "  a  unknown now, 3 there", NOBODY],
+            ["These counters in prod may be ahead of the file:", "  a  unknown now, 3 in the file", NOBODY],
         ),
         ("no leader", None, {}, ["Any counter in prod may be ahead of the file.", NOBODY]),
         ({"a": 3}, None, {"a": 3}, ["Any counter in prod may be ahead of the file.", NO_REPLICA]),

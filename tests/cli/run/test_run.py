@@ -50,7 +50,8 @@ def test_killed_program_is_restarted(program, capfd):
         return killed, restarted
 
     killed, restarted = asyncio.run(run())
-    assert f"etcd0 (process {killed}) was ended by SIGKILL, and runs again as {restarted}" in capfd.readouterr().out
+    message = f"etcd0 (process {killed}) was killed by SIGKILL, and was restarted as process {restarted}"
+    assert message in capfd.readouterr().out
 
 
 @pytest.mark.parametrize("seconds", [0, 30], ids=["has gone", "has stopped"])
@@ -114,7 +115,7 @@ def test_copy_never_starts_beside_its_original(tmp_path):
 
     with (
         ports_reserved(original, first),
-        pytest.raises(CommandError, match="runs already, in this checkout or in a copy"),
+        pytest.raises(CommandError, match="is already running, from this checkout or a copy"),
     ):
         run(str(unused_port()), copy)
     with ports_reserved(copy, first_port(copy, 30180)):  # once the original has stopped, the copy may start

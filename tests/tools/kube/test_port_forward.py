@@ -64,7 +64,7 @@ def test_missing_pod_is_named(tmp_path):
 
 def test_missing_right_is_named(tmp_path):
     request = "GET /api/v1/namespaces/app/pods/web/exec?container=app&command=date&stdout=true&stderr=true"
-    expected = r"can't run date: forbidden. You need the rights `get` and `create` on pods/exec$"
+    expected = r"can't run date: forbidden. You need the permissions `get` and `create` on pods/exec$"
     with (
         FakeHttpServer({request: Answer(b'{"message": "forbidden"}', 403)}) as server,
         pytest.raises(CommandError, match=expected),
