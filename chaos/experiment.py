@@ -99,7 +99,7 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
         *(f"{ORDERS}: {problem}" for problem in orders_verdict.problems),
         *(f"{TICKETS}: {problem}" for problem in tickets_verdict.problems),
         *([f"{TICKETS}: {tickets_after} are sold, but only {limit} were for sale"] if tickets_after > limit else []),
-        *_repeated_invoices(invoices, invoices_before),
+        *_duplicate_invoices(invoices, invoices_before),
         *_differences(system),
     ]
     has_new_epoch = len({answer.count_epoch for answer in answered(answers)}) > 1
@@ -117,7 +117,7 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
     return Episode(fault, started_at, recovered_at, answers, problems, measurements)
 
 
-def _repeated_invoices(invoices: list[Answer], before: int) -> list[str]:
+def _duplicate_invoices(invoices: list[Answer], before: int) -> list[str]:
     """Return a problem if an invoice number is a duplicate, even across count epochs.
 
     The numbers up to `before` count as already used.

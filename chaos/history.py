@@ -79,7 +79,7 @@ def examine(answers: Sequence[Answer], before: int, after: int) -> Verdict:
         "returned for several increments": duplicates,
         f"returned, but the total went from {before} to {after}": outside,
         "older than a value that was returned before the request": _stale_values(with_value, first_sent),
-        "returned to a repeat whose first answer had another value": _changed_repeats(with_value),
+        "returned to a repeat whose first answer had another value": _changed_retries(with_value),
     }
     problems = [
         f"{problem}: {_shortened(sorted(numbers))}" for problem, numbers in numbers_by_problem.items() if numbers
@@ -102,7 +102,7 @@ def _stale_values(with_value: Sequence[Answer], first_sent: Mapping[str, float])
     }
 
 
-def _changed_repeats(with_value: Sequence[Answer]) -> set[int]:
+def _changed_retries(with_value: Sequence[Answer]) -> set[int]:
     """Return the values of retries that differ from their increment's first value in the same count epoch."""
     first: dict[tuple[int, str], int] = {}
     return {

@@ -64,14 +64,14 @@ def _run(arguments: argparse.Namespace) -> None:
     token = os.environ.get("COUNTER_TOKEN", "").strip()
     with nullcontext(port) if host else tunnel(kube, namespace, "counter", 8080) as port:
         system = DeployedSystem(target, port, token, host=host or LOCALHOST)
-        _require_rights(system)
+        _require_permissions(system)
         tour = Tour(system, waits=not arguments.yes)
         tour.play()
     if arguments.record:
         tour.console.save_svg(str(arguments.record), title="A tour of ha-counter")
 
 
-def _require_rights(system: System) -> None:
+def _require_permissions(system: System) -> None:
     """Raise CommandError if the counter rejects the tour's requests. The check uses `limit=0`, so it counts nothing."""
     for path in ("/status", "/increment?limit=0"):
         with suppress(requests.RequestException):  # the tour waits for a counter that does not answer yet

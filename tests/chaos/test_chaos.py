@@ -8,7 +8,7 @@ import pytest
 
 from chaos import __main__ as command
 from chaos.cluster_loss import seconds_lost
-from chaos.experiment import Episode, Measurement, _repeated_invoices
+from chaos.experiment import Episode, Measurement, _duplicate_invoices
 from chaos.history import Answer
 from ha_counter.errors import CommandError
 
@@ -61,4 +61,4 @@ def test_loss_lasts_from_last_kept_value(restored_total, seconds):
 def test_invoice_must_be_new_in_any_count_epoch(value, is_repeated):
     invoices = [Answer("a", 0, 1, 7, count_epoch=1), Answer("b", 1, 2), Answer("c", 2, 3, value, count_epoch=2)]
 
-    assert bool(_repeated_invoices(invoices, before=5)) == is_repeated
+    assert bool(_duplicate_invoices(invoices, before=5)) == is_repeated

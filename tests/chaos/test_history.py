@@ -61,7 +61,7 @@ def test_values_older_than_returned_ones_are_found():
     assert examine([answer(12, by=0), answer(13, sent=3, by=3)], 10, 13).problems == [f"{problem}: 13"]
 
 
-def test_new_count_epoch_may_repeat_lost_values():
+def test_new_count_epoch_may_reuse_lost_values():
     """The new count epoch starts from 11. The increment with key `a` survived, while `b` was lost and recounted."""
     before = [answer(11, "a"), answer(12, "b"), answer(13, ended=2.5)]
     after = [

@@ -42,7 +42,7 @@ def test_namespace_of_nfs_server_is_owned_too(make, new_stack):
         assert "belongs to stack ha-counter/b" in make(command, "c", namespace=f"{new_stack.namespace}-nfs")
 
 
-def test_deployment_of_earlier_release_gets_its_mark(make, new_stack):
+def test_earlier_deployment_gets_owner_annotation(make, new_stack):
     assert make("up", "b") == ""
     marked = objects(new_stack)
     new_stack.kubectl("annotate", "configmap", "etcd-cluster", f"{OWNER}-")

@@ -38,7 +38,7 @@ def strategy(stack):
 
 
 @pytest.mark.parametrize("by_hand", [{}, {"updateStrategy": {"rollingUpdate": {"partition": 1}}}])
-def test_strategy_changes_with_upgrade_and_back(old_stack, by_hand):
+def test_strategy_changes_with_upgrade_and_rollback(old_stack, by_hand):
     before = strategy(old_stack)
     assert (before["type"], before["rollingUpdate"]["partition"]) == ("RollingUpdate", 0)
     old_stack.kubectl("patch", "statefulset/etcd", "--type=merge", f"--patch={json.dumps({'spec': by_hand})}")

@@ -149,7 +149,7 @@ def test_up_and_status_name_command_that_starts_etcd(stack, warnings):
         assert stack.kubectl("get", "statefulset", "etcd", "--output=jsonpath={.spec.replicas}") == "3"
 
 
-def test_user_who_may_not_list_pods_deploys(stack, kubeconfig, warnings, tmp_path):
+def test_deploy_works_without_permission_to_list_pods(stack, kubeconfig, warnings, tmp_path):
     stack.kubectl("create", "role", "deployer", "--verb=get,list", "--resource=deployments,statefulsets,configmaps")
     stack.kubectl("create", "rolebinding", "deployer", "--role=deployer", "--user=deployer")
     config = yaml.safe_load(kubeconfig.read_text())

@@ -72,7 +72,7 @@ sys.stdin.read()
 """
 
 
-def test_idle_connections_silence_no_probe(system):
+def test_idle_connections_do_not_block_probes(system):
     pods = {**{workload: system.pods(workload)[0] for workload in WORKLOADS}, "nfs": system.nfs.pods("nfs")[0]}
     ports = ["counter 8082", "etcd-controller 8082", "etcd-backup 8082", "etcd 2381"]
     in_node = nsenter_command(system.layout.nodes[0])

@@ -162,7 +162,7 @@ def test_page_shows_what_the_token_allows(address_with_clients, tmp_path):
         assert page.driver.execute_script("return localStorage.length + sessionStorage.length") == 0
 
 
-def test_refused_repeat_may_have_been_counted(address_with_clients, tmp_path):
+def test_refused_retry_may_have_been_counted(address_with_clients, tmp_path):
     with opened(address_with_clients, tmp_path / "browser") as page:
         wait_for("the question", lambda: page.is_shown("login"))
         page.enter("token", "clerk-token")

@@ -25,7 +25,7 @@ except OSError as error:
 """
 
 
-def test_production_stack_is_guarded_and_copied(system, stranger, tmp_path):
+def test_production_stack_requires_tokens_and_uploads_backups(system, stranger, tmp_path):
     checkout, token = copy_of_checkout(tmp_path), secrets.token_hex(32)
     documented = (ROOT / "docs/production.md").read_text().partition("```yaml\n")[2].partition("```")[0]
     stack = yaml.safe_load(documented.replace("sha256:HASH", token_hash(token)))

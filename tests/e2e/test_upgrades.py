@@ -36,7 +36,7 @@ def images(system):
         pytest.param("2e9a727", "RollingUpdate", marks=pytest.mark.long),
     ],
 )
-def test_earlier_release_is_restored_and_upgraded(system, tmp_path, commit, its_strategy):
+def test_rollback_and_upgrade_keep_counting(system, tmp_path, commit, its_strategy):
     for checkout, expected in ((checkout_of(commit, tmp_path), its_strategy), (CHECKOUT, "OnDelete")):
         members = uids(system.pods("etcd"))
         with counting(system, f"{'from' if checkout == CHECKOUT else 'back to'} {commit}"):

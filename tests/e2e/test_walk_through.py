@@ -45,7 +45,7 @@ def test_commands_of_section_work(system, title):
         assert "Error distribution" not in type_command(system, command), "hey got errors"
 
 
-def test_repeat_gets_same_value(system):
+def test_retry_gets_same_value(system):
     values = [re.findall(r"count value = \d+", type_command(system, command)) for command in SECTIONS[REPEAT]]
     assert len(values) == 2
     assert values[0] == values[1] != []

@@ -78,7 +78,7 @@ def test_valid_certificate_is_not_taken_for_expired(member, identities):
 @pytest.mark.parametrize(
     ("flaw", "words"), [(Flaw.EXPIRED, "have expired: those of etcd-0."), (None, "on: those of this replica, etcd-0.")]
 )
-def test_status_names_the_certificates_that_end(member, identities, words):
+def test_status_names_expired_and_expiring_certificates(member, identities, words):
     identity = identities.make("counter")
     settings = replace(
         SETTINGS, identity=identity, etcd_endpoints=[Endpoint(member.host, member.client_port, identity)]

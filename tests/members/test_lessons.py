@@ -117,7 +117,7 @@ def repeat_until_output(command):
     return output
 
 
-def test_killed_process_leaves_nobody_who_answers(tmp_path, programs):
+def test_killed_single_process_causes_outage(tmp_path, programs):
     # Don't use the shared checkout. The next lesson uses the same total, so the first value is 1 only if that lesson
     # has not run yet.
     with checkout(tmp_path, programs), closing(Terminal(tmp_path)) as terminal:
@@ -128,20 +128,20 @@ def test_two_processes_give_the_same_values(follow):
     follow("Two processes")
 
 
-def test_paused_lock_holder_gives_value_twice(follow):
+def test_paused_lock_holder_returns_duplicate_value(follow):
     follow("A lock in etcd")
 
 
-def test_lost_answer_makes_repeat_count_twice(follow):
+def test_retry_after_lost_response_counts_twice(follow):
     follow("One transaction instead of a lock")
 
 
-def test_fifty_clients_refuse_each_other_despite_keys(follow):
+def test_concurrent_transactions_conflict_despite_keys(follow):
     applied, sent = transactions(follow("An Idempotency-Key"))
     assert applied == 50 < sent
 
 
-def test_member_without_its_data_stays_away(tmp_path, programs):
+def test_member_without_its_data_cannot_rejoin(tmp_path, programs):
     with checkout(tmp_path, programs) as run, closing(Terminal(tmp_path)) as terminal:
         applied, sent = transactions(type_commands(terminal, "Batches", run))
         assert applied == sent < 50

@@ -195,7 +195,7 @@ def test_old_count_fails_if_above_is_ignored():
         run_example("Continue an old count", earlier_release.url)
 
 
-def test_old_count_tells_a_repeat_from_an_earlier_release(replica):
+def test_old_count_reports_previously_counted_key(replica):
     headers = {"Idempotency-Key": "counted-before"}
     requests.post(f"{replica}/increment/orders", headers=headers, timeout=TIMEOUT).raise_for_status()
     with pytest.raises(RuntimeError, match="got 1: this key was counted before"):
@@ -245,7 +245,7 @@ def test_javascript_gets_all_digits_of_large_numbers(own_cluster, replica):
 
 
 @pytest.mark.skipif(shutil.which("node") is None, reason="install Node.js, or run `make promtool` as root")
-def test_javascript_takes_no_login_page_for_a_number():
+def test_javascript_rejects_login_page_as_number():
     with FakeHttpServer({"POST /increment/orders": Answer(b"<h1>Log in</h1>")}) as proxy:
         [script] = examples("JavaScript", proxy.url)
         done = subprocess.run(["node", "--input-type=module", "-"], input=script, capture_output=True, text=True)

@@ -489,7 +489,7 @@ def test_checksums_are_sent_only_where_required(garage, refusal, size):
         assert b"".join(bucket.read(piece.name)) == content
 
 
-def test_own_authority_is_trusted_only_if_set(garage, tmp_path):
+def test_custom_ca_is_trusted_only_if_set(garage, tmp_path):
     identity = Identities(tmp_path).make("root")
     with bucket_proxy(garage.endpoint, identity=identity) as url:
         with pytest.raises(OffsiteError, match="set offsiteAuthority"):

@@ -29,7 +29,7 @@ def put(key, value=b""):
     return operations.put(f"test/{key}".encode(), value)
 
 
-def test_repeated_batch_is_counted_once(etcd):
+def test_retried_batch_is_counted_once(etcd):
     receipt = "w/test:1/id"
     lease = etcd.grant_lease(60)
     created = etcd.transact(TxnRequest(success=[operations.put(receipt.encode(), b"", lease)]))

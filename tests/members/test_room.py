@@ -33,7 +33,7 @@ def test_full_database_refuses_new_keys(cluster, monkeypatch):
     cluster.etcdctl("del", "test/room")
 
 
-def test_slow_client_counts_after_another_filled_room(cluster, monkeypatch):
+def test_slow_client_counts_when_capacity_is_exhausted(cluster, monkeypatch):
     monkeypatch.setattr("counter.replica._KEEPALIVE_INTERVAL", 0.1)
     with running_replicas(cluster.endpoints, count=1) as [running]:
         first_value = running.replica.increment("tickets", key="first").result()

@@ -211,7 +211,7 @@ def judge(kubectl_program, tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("name", KUBECONFIGS)
-def test_kubeconfig_means_what_kubectl_means(judge, name):
+def test_kubeconfig_is_interpreted_like_kubectl(judge, name):
     requests = judge(KUBECONFIGS[name])
 
     assert requests.ours == requests.kubectl
@@ -219,7 +219,7 @@ def test_kubeconfig_means_what_kubectl_means(judge, name):
 
 
 @pytest.mark.parametrize("flag", [{"context": "prod"}, {"kubeconfig": "1/config"}])
-def test_flags_mean_what_kubectl_means(judge, flag):
+def test_flags_are_interpreted_like_kubectl(judge, flag):
     requests = judge([STAGING, PROD], **flag)
 
     assert requests.ours == requests.kubectl

@@ -147,7 +147,7 @@ def _move_away(deployment, **backup_variables):
     return first, count_elsewhere(deployment.backup_variables | backup_variables, orders=1, invoices=90)
 
 
-def way_back(deployment, rng):
+def fail_back(deployment, rng):
     """The count fails over to a second cluster, and then back to the first one, which still has its volumes."""
     with _with_bucket(deployment):
         histories = _move_away(deployment)
@@ -160,7 +160,7 @@ def way_back(deployment, rng):
         _assert_continues_from(deployment, *histories)
 
 
-def way_back_from_other_stack(deployment, rng):
+def fail_back_from_other_stack(deployment, rng):
     """Fail back from a deployment of another stack, after the first deployment has lost its snapshot volume."""
     with _with_bucket(deployment):
         histories = _move_away(deployment, OFFSITE_OWNER="ha-counter/new", OFFSITE_FORMER_OWNER="ha-counter/dev")
@@ -174,7 +174,7 @@ def way_back_from_other_stack(deployment, rng):
         _assert_continues_from(deployment, *histories)
 
 
-def way_back_without_bucket(deployment, rng):
+def fail_back_without_bucket(deployment, rng):
     """Fail back while the bucket is unreachable, so the members start with their own data.
 
     When the bucket is reachable again, the backup service reports the other history.
@@ -191,7 +191,7 @@ def way_back_without_bucket(deployment, rng):
         _assert_continues_from(deployment, *histories)
 
 
-def way_back_on_purpose(deployment, rng):
+def fail_back_to_snapshot(deployment, rng):
     """A restore with `--count back` also lets the waiting members start, and discards the other history.
 
     The other history stays discarded, even if nothing has been uploaded to the bucket since.
@@ -358,10 +358,10 @@ def incomplete_bucket(deployment, rng):
 BUCKET_SCENARIOS = (
     taken_bucket,
     taken_bucket_and_restart,
-    way_back,
-    way_back_from_other_stack,
-    way_back_without_bucket,
-    way_back_on_purpose,
+    fail_back,
+    fail_back_from_other_stack,
+    fail_back_without_bucket,
+    fail_back_to_snapshot,
     mistyped_prefix,
     mistyped_prefix_and_restore,
     rehearsal,
