@@ -1,3 +1,3 @@
-"""The small counters of docs/from-a-simple-counter.md. Each fails in a way that the next one repairs."""
+"""The example counters of docs/from-a-simple-counter.md. Each one has a flaw that the next one fixes."""
 
-import tools  # noqa: F401 - first: it prepares every command
+import tools  # noqa: F401 - imported first, because it installs the handler for uncaught exceptions

@@ -1,4 +1,4 @@
-"""Count all increments that are waiting in one transaction."""
+"""Use a single transaction to count all increments that are waiting."""
 
 from dataclasses import dataclass
 from threading import Lock
@@ -15,7 +15,7 @@ TOTAL = b"/lessons/batches"
 
 @dataclass(eq=False)
 class Increment:
-    """A request that waits for its value, which is 0 until then."""
+    """A request that is waiting to be counted. `value` is 0 until it has been counted."""
 
     result_key: bytes
     value: int = 0

@@ -11,7 +11,7 @@ from lessons.storage import commit, grant_lease, read, revoke_lease, write
 TOTAL = b"/lessons/etcd-lock"
 LOCK = b"/lessons/lock"
 
-# Seconds after which etcd deletes the lock of a process that has died.
+# TTL of the lock's lease, in seconds. If a process dies, etcd deletes its lock after this time.
 LEASE = 5
 
 
@@ -20,7 +20,7 @@ def increment(request: falcon.Request) -> int:
     value = int(read(TOTAL).value or 0) + 1
     interrupt(request)
     write(TOTAL, value)
-    revoke_lease(lease)  # this deletes the lock
+    revoke_lease(lease)  # revoking the lease deletes the lock
     return value
 
 
@@ -28,7 +28,7 @@ def acquire_lock() -> int:
     """Wait until no other process has the lock, take it, and return its lease."""
     while True:
         lease = grant_lease(LEASE)
-        if commit([unchanged(LOCK, 0)], [put(LOCK, b"", lease)]):  # 0: there is no such key
+        if commit([unchanged(LOCK, 0)], [put(LOCK, b"", lease)]):  # revision 0 means that the key does not exist
             return lease
         revoke_lease(lease)
         time.sleep(0.1)

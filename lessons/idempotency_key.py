@@ -1,4 +1,4 @@
-"""Store the value of each Idempotency-Key in the transaction that counts, so that a repeat gets the same value."""
+"""Store each Idempotency-Key's value in the same transaction as the total, so that a retry gets the same value."""
 
 import uuid
 
@@ -18,14 +18,14 @@ def increment(request: falcon.Request) -> int:
         if result := read(result_key).value:
             return int(result)
         value = b"%d" % (int(total.value or 0) + 1)
-        # Whoever writes a result also writes the total, so one condition is enough for both.
+        # Every transaction that writes a result also writes the total, so checking the total's revision covers both.
         if commit([unchanged(TOTAL, total.mod_revision)], [put(TOTAL, value), put(result_key, value)]):
             interrupt(request)
             return int(value)
 
 
 def result_key_of(request: falcon.Request, total_key: bytes) -> bytes:
-    """Return the key in etcd for the request's value. A request without an Idempotency-Key gets a new one."""
+    """Return the etcd key that stores the request's value. A request without an Idempotency-Key gets a random key."""
     return b"%s/%s" % (total_key, (request.get_header("Idempotency-Key") or str(uuid.uuid4())).encode())
 
 

@@ -1,4 +1,4 @@
-"""Read the total, add one and write it, under a lock of this process."""
+"""Read the total, add one and write it, under a lock that is local to this process."""
 
 from threading import Lock
 

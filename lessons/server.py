@@ -1,4 +1,4 @@
-"""The HTTP server that all lessons share. Only this machine can reach it."""
+"""The HTTP server that all lessons share. It listens only on localhost."""
 
 import signal
 import sys
@@ -10,12 +10,12 @@ import waitress
 from lessons.storage import transactions
 from tools.ports import LOCALHOST
 
-# Each request that waits for etcd needs a thread of its own, and the page sends fifty at once.
+# Each request that waits for etcd needs its own thread, and docs/from-a-simple-counter.md sends fifty at once.
 THREADS = 50
 
 
 class Increment:
-    """The path /increment."""
+    """The resource for `GET /increment`."""
 
     def __init__(self, increment: Callable[[falcon.Request], int]) -> None:
         self._increment = increment
@@ -25,14 +25,14 @@ class Increment:
 
 
 class Transactions:
-    """The path /transactions."""
+    """The resource for `GET /transactions`, which reports how many transactions succeeded."""
 
     def on_get(self, _request: falcon.Request, response: falcon.Response) -> None:
         response.text = f"{sum(transactions)} of {len(transactions)} transactions were applied\n"
 
 
 def serve(increment: Callable[[falcon.Request], int]) -> None:
-    """Answer each request with what `increment` returns, at the port that the command names."""
+    """Respond to each request with the result of `increment`. The port is the first command-line argument."""
     port = int(sys.argv[1])
     app = falcon.App()
     app.add_route("/increment", Increment(increment))
@@ -45,9 +45,10 @@ def serve(increment: Callable[[falcon.Request], int]) -> None:
 def interrupt(request: falcon.Request) -> None:
     """Send this process a signal if the request asks for it, as with `/increment?signal=STOP`.
 
-    A pause or a crash may come at any moment. Nobody can type `kill` at the one moment that a lesson needs.
+    A real pause or crash can happen at any moment, but a reader could not run `kill` at the exact moment that a lesson
+    needs.
     """
     if name := request.get_param("signal"):
         print(f"{name} at {LOCALHOST}:{request.port}", flush=True)
-        # Unlike os.kill, this stops the calling thread before it can go on.
+        # Unlike os.kill, raise_signal delivers the signal to the calling thread before that thread can continue.
         signal.raise_signal(signal.Signals[f"SIG{name}"])

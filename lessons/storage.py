@@ -11,7 +11,8 @@ from aetcd import rpc
 from etcd.operations import get, put
 from tools.ports import LOCALHOST
 
-# `make run` writes the first of its ports here. Each of the three members has three, and serves clients at the first.
+# `make run` writes its first port number to this file. Each of the three members uses three consecutive ports, and the
+# first of these is its client port.
 PORT_FILE = Path(".run/first-port")
 
 
@@ -33,13 +34,13 @@ transactions: list[bool] = []
 
 
 def read(key: bytes) -> rpc.KeyValue:
-    """Return a key with its value and revision. If there is no such key, these are empty and 0."""
+    """Return a key with its value and revision. If the key does not exist, the value is empty and the revision is 0."""
     pairs = _keys.Range(rpc.RangeRequest(key=key)).kvs
     return pairs[0] if pairs else rpc.KeyValue()
 
 
 def read_numbers(keys: Iterable[bytes]) -> dict[bytes, int]:
-    """Return the numbers in those of these keys that exist, with one request."""
+    """Read these keys in one request, and return the integer value of each key that exists."""
     answer = _keys.Txn(rpc.TxnRequest(success=[get(key) for key in keys]))
     return {pair.key: int(pair.value) for part in answer.responses for pair in part.response_range.kvs}
 
@@ -49,18 +50,18 @@ def write(key: bytes, value: int) -> None:
 
 
 def commit(conditions: Sequence[rpc.Compare], operations: Sequence[rpc.RequestOp]) -> bool:
-    """Apply all operations at once if all conditions hold. Return whether they do."""
+    """Apply all operations atomically if all conditions hold. Return whether the operations were applied."""
     is_applied = bool(_keys.Txn(rpc.TxnRequest(compare=conditions, success=operations)).succeeded)
     transactions.append(is_applied)
     return is_applied
 
 
 def grant_lease(seconds: int) -> int:
-    """Return the ID of a new lease. When it ends, etcd deletes its keys."""
+    """Return the ID of a new lease. When the lease expires, etcd deletes the keys that are attached to it."""
     return int(_leases.LeaseGrant(rpc.LeaseGrantRequest(TTL=seconds)).ID)
 
 
 def revoke_lease(lease: int) -> None:
-    """End a lease now, unless it has ended already."""
+    """Revoke a lease, unless it has already expired."""
     with suppress(grpc.RpcError):
         _leases.LeaseRevoke(rpc.LeaseRevokeRequest(ID=lease))

@@ -1,4 +1,4 @@
-"""Read the total, and write the next one only if nobody else has written it meanwhile."""
+"""Read the total, and write the incremented total only if no other request has changed it in the meantime."""
 
 import falcon
 

@@ -23,9 +23,9 @@ _THREADS = 16
 
 
 def main() -> int:
-    """Serve until the process gets a signal to stop.
+    """Serve until the process receives a stop signal.
 
-    Returns the exit code: 2 if the environment is wrong, 1 without a service account.
+    Returns the exit code: 2 if an environment variable is invalid, 1 if the pod has no service account.
     """
     new_parser("controller", __doc__, Settings).parse_args()
     try:

@@ -26,7 +26,7 @@ class MemberResource:
         self._waiting_members = waiting_members
 
     def on_post(self, request: falcon.Request, response: falcon.Response, number: int) -> None:
-        del number  # the report contains it, too
+        del number  # the report also contains the member's number
         try:
             report = messages.parse_report(request.bounded_stream.read(_MAX_BYTES))
         except MessageError as error:
@@ -38,10 +38,10 @@ class MemberResource:
 
 
 class StopResource:
-    """`POST /members/N/stop?pod=UID`: a member that Kubernetes has asked to stop asks whether it may do so now.
+    """`POST /members/N/stop?pod=UID`: a member whose pod is being deleted asks for permission to stop.
 
-    The answer is `{"may_stop": true}` as soon as the other members can do without it. If that takes longer than some
-    seconds, the answer is `{"may_stop": false}`, and the member has to ask again.
+    The response is `{"may_stop": true}` as soon as the other members no longer need this member. If that does not
+    happen within a few seconds, the response is `{"may_stop": false}`, and the member has to retry.
     """
 
     def __init__(self, waiting_members: WaitingMembers) -> None:

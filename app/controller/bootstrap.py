@@ -1,7 +1,7 @@
-"""The decision if no quorum answers, or if a manual request asks for other data.
+"""The controller's decision when etcd has no quorum, or when a manual request asks for a restore.
 
-Either the members start with the data that they have, until they are a quorum again, or the next epoch begins. One
-member begins it, with the newest data or with those that were requested, and the others join it later.
+Either the members start with their existing data until they form a quorum again, or the next epoch begins. One member,
+the seed, begins that epoch from the newest data or from the requested data. The other members join later.
 """
 
 from collections.abc import Iterable, Set
@@ -26,8 +26,9 @@ from controller.record import ManualRequest, Record, Wish
 from member.messages import ASIDE_DATA, OWN_DATA, UNKNOWN_REVISION, Begin, DataVersion, Order, SetAside, Start
 from service.epochs import REVISION_BUMP
 
-# Backup also refuses to answer while it reads its volume or its bucket, which is part of every recovery and may take
-# minutes. The controller can't tell that from a failure, so it suggests no command that would give up backup's data.
+# The backup service is also unavailable while it reads its volume or its bucket, which is part of every recovery and
+# may take minutes. The controller can't distinguish that from a failure, so this message suggests no command that would
+# discard the backed-up data.
 _NO_BACKUP = (
     "backup does not answer, or is still loading its data: `ha-counter snapshots` says which. "
     "If it can't be repaired, see docs/recovery.md#the-next-epoch-waits"
@@ -37,7 +38,7 @@ _RESTORE_EMPTY = "run `ha-counter restore --empty --count continue`"
 
 
 class _EpochSource(NamedTuple):
-    """Data with which an epoch may begin, and their name for `Begin.source`. Without a name, there are none."""
+    """The data from which an epoch may begin. `name` is the value for `Begin.source`, or "" if there is no data."""
 
     data: DataVersion = DataVersion(0, 0)
     name: str = ""
@@ -45,7 +46,7 @@ class _EpochSource(NamedTuple):
 
 @dataclass(frozen=True)
 class _Situation:
-    """The record and the facts, and what follows directly from them."""
+    """The record and the observed facts, with properties that are derived from them."""
 
     record: Record
     facts: Facts
@@ -60,12 +61,12 @@ class _Situation:
 
     @property
     def is_reset_requested(self) -> bool:
-        """Whether members still have to put their data aside, because a manual request asks for other data."""
+        """Whether a manual request asks for a restore whose new epoch has not begun, so members must set data aside."""
         return self.request is not None and self.record.epoch <= self.record.progress.requested_in_epoch
 
     @property
     def lacks_source(self) -> bool:
-        """Whether a manual request asks for data that are not there. No member gives up its own for these."""
+        """Whether the data that a manual request asks for is unavailable. Members then keep their own data."""
         return self.request is not None and not has_source(self.request, self.facts)
 
     @property
@@ -74,7 +75,7 @@ class _Situation:
 
     @property
     def is_held_by_other_history(self) -> bool:
-        """Whether the count has gone on without the members, and no manual request settles how it continues."""
+        """Whether members must wait because another deployment continued the count, and no request can resolve that."""
         bucket = self.facts.bucket
         return (
             bucket.has_other_history
@@ -84,9 +85,10 @@ class _Situation:
 
     @cached_property
     def not_answering(self) -> frozenset[int]:
-        """The members that don't answer, but may have data. Without a record, any with a pod or a volume may have some.
+        """The members that don't answer, but may have data.
 
-        A manual request does not wait for members for which the StatefulSet has no replica.
+        If the record lists no voters, any member with a pod or a volume may have data. During a manual request, a
+        volume is ignored if its member's number is beyond the StatefulSet's replicas.
         """
         kubernetes = self.facts.kubernetes
         claims = frozenset(
@@ -113,17 +115,18 @@ class _Situation:
 
     @property
     def is_quorum_lost(self) -> bool:
-        """Whether the epoch can't have a quorum any more."""
+        """Whether so many members have lost their data that the current epoch can never have a quorum again."""
         if not self.record.voters:
             return not self.not_answering and self.without_data == self.facts.members.keys()
         return 2 * len(self.without_data & self.record.voters) > len(self.record.voters)
 
     @cached_property
     def members_to_reset(self) -> frozenset[int]:
-        """The members that have to put their data aside before another epoch can begin.
+        """The members that have to set their data aside before another epoch can begin.
 
-        Two of four voters are no quorum. But if a voter was removed after the record was written, they may be two of
-        three, and could still serve. To rule that out, one of them gives up its data first.
+        This also applies if exactly half of the voters have data. Two of four voters are not a quorum. But if a voter
+        was removed after the record was written, they may be two of three, and could still serve. To rule that out, one
+        of the two sets its data aside first.
         """
         if self.is_reset_requested and not self.lacks_source:
             return frozenset(self.facts.members.keys() - self.without_data)
@@ -134,7 +137,7 @@ class _Situation:
 
 
 def has_source(request: ManualRequest, facts: Facts) -> bool:
-    """Return whether all data that a request needs are there: a snapshot, a member's data, or the bucket's."""
+    """Return whether all the data that a request needs is available: a snapshot, a member's data, or the bucket."""
     if must_merge(request, facts.bucket) and not facts.bucket.is_readable:
         return False
     if request.wish is Wish.SNAPSHOT:
@@ -146,7 +149,7 @@ def has_source(request: ManualRequest, facts: Facts) -> bool:
 
 
 def members_on_restored_volumes(record: Record, facts: Facts) -> dict[int, MemberFacts]:
-    """Return the members that have data, in place or aside, on another claim than the one on which they got them."""
+    """Return the members that have data (active or set aside), but whose volume claim differs from the recorded one."""
     return {
         member: member_facts
         for member, member_facts in facts.members.items()
@@ -157,9 +160,10 @@ def members_on_restored_volumes(record: Record, facts: Facts) -> dict[int, Membe
 
 
 def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
-    """Return what to do. `token`: see `decide`."""
+    """Return the decision for the current situation. See `decide` for the meaning of `token`."""
     situation, members = _Situation(record, facts), facts.members
-    # The seed is the member that was ordered to begin this epoch. It may still do so until its pod is replaced.
+    # The seed is the member that was ordered to begin this epoch. Until its pod is replaced, the seed might still carry
+    # out that order.
     if late_seeds := [
         member
         for member in situation.without_data
@@ -175,7 +179,8 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
     if not situation.is_quorum_lost:
         return _start_members(situation)
     if situation.wish not in (Wish.EMPTY, Wish.SNAPSHOT):
-        # A waiting member looks up the revisions of its data. A running one must restart first.
+        # A member reads the revision of its data only while it waits for an order, so a running member must restart
+        # first.
         with_unknown_revision = [
             member
             for member, member_facts in members.items()
@@ -222,7 +227,7 @@ def _other_history_message(situation: _Situation) -> str:
 
 
 def _start_members(situation: _Situation) -> Decision:
-    """Have members start with the data that they have, or put these aside if another epoch has to begin."""
+    """Order members to start with their existing data, or to set it aside if another epoch has to begin."""
     orders: dict[int, Order] = {}
     actions: list[KubernetesAction] = []
     for member, member_facts in situation.facts.members.items():
@@ -252,7 +257,7 @@ def _start_members(situation: _Situation) -> Decision:
 
 
 def _restart_pods(situation: _Situation, members: Iterable[int], message: str) -> Decision:
-    """Replace the pods of these members. The new pods will ask for orders."""
+    """Delete the pods of these members, so that the new pods ask the controller for orders."""
     actions = tuple(DeletePod(member, situation.facts.members[member].pod_uid) for member in members)
     return Decision(Rule.RESTORE, message, situation.record, actions=actions)
 
@@ -262,7 +267,7 @@ def _wait_for_manual_request(situation: _Situation, reason: str) -> Decision:
 
 
 def _newest_data(member_facts: MemberFacts) -> _EpochSource:
-    """Return the newest data that a member has. Those of revision 0 are empty or damaged, and don't count."""
+    """Return a member's newest data. Data with revision 0 is ignored, because it is empty or damaged."""
     sources = [
         _EpochSource(data, name)
         for data, name in ((member_facts.data, OWN_DATA), (member_facts.aside, ASIDE_DATA))
@@ -272,7 +277,7 @@ def _newest_data(member_facts: MemberFacts) -> _EpochSource:
 
 
 def _choose_source(situation: _Situation, own_data: _EpochSource) -> _EpochSource:
-    """Return the data with which the epoch begins, given the newest ones that the seed itself has."""
+    """Return the data from which the epoch begins. `own_data` is the newest data on the seed's own volume."""
     backup = situation.facts.backup
     if situation.request is not None and situation.wish is Wish.SNAPSHOT:
         name = situation.request.snapshot
@@ -287,7 +292,9 @@ def _choose_source(situation: _Situation, own_data: _EpochSource) -> _EpochSourc
             and own_data.name
             and backup.journal_end.epoch > situation.record.progress.requested_in_epoch
         ):
-            return own_data  # the backup of release 1.1.0 has downloaded the other history, which is merged anyway
+            # In release 1.1.0, the backup service downloaded the other history. Ignore that copy, because the other
+            # history is merged anyway.
+            return own_data
         return max(own_data, _EpochSource(backup.journal_end, backup.newest_snapshot), key=lambda source: source.data)
     return _EpochSource() if situation.wish is Wish.EMPTY else own_data
 
@@ -299,7 +306,7 @@ def _blocking_reason(situation: _Situation, source: _EpochSource) -> str:
         has_data = source.name or situation.wish is Wish.EMPTY
         return "" if has_data else missing_source_message(situation.request, situation.facts.bucket)
     if situation.request is None and situation.has_restored_volumes and situation.not_answering:
-        # Without a time limit, because one copy may take minutes longer to be restored than another.
+        # Wait without a timeout, because restoring one volume may take minutes longer than restoring another.
         reason = f"volumes were restored from copies, and {pod_names(situation.not_answering)} may have newer data"
         return reason + _unless_expected_back(situation.not_answering, situation, "run `ha-counter restore latest`")
     if source.name or situation.is_merge:
@@ -313,7 +320,7 @@ def _blocking_reason(situation: _Situation, source: _EpochSource) -> str:
             f"the bucket may have a count: {backup.bucket.problem.rstrip('.')}. The count continues as soon as backup "
             f"can read it. Only to give up the bucket's count, {_RESTORE_EMPTY}"
         )
-    # Members that were removed from etcd's list may have a volume, but no pod.
+    # Members that were removed from etcd's member list may still have a volume, although they have no pod.
     if not_answering := situation.not_answering | (
         situation.facts.kubernetes.claims.keys() - situation.facts.members.keys()
     ):
@@ -328,7 +335,7 @@ def _blocking_reason(situation: _Situation, source: _EpochSource) -> str:
 
 
 def _unless_expected_back(members: Set[int], situation: _Situation, advice: str) -> str:
-    """Return sentences that advise how to go on without these members, or "" if waiting is probably enough."""
+    """Return advice on how to continue without these members, or "" if one of them will probably be back soon."""
     if members & situation.facts.expected_back:
         return ""
     return f". Bring back what is missing. Only to give up these data, {advice}"
@@ -346,8 +353,9 @@ def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: 
         known_epochs += [data.epoch for data in facts.backup.snapshots.values()]
     epoch = max([record.epoch, facts.bucket.last_epoch, *known_epochs]) + 1
     if situation.has_restored_volumes:
-        # Replicas may have counted on the copies, and would then seem to know all values. After a gap in the epochs,
-        # they always begin a new count epoch (`has_all_values` in counter/protocol/recovery.py).
+        # Skip an epoch number. Replicas may have counted on the restored volumes, and would then wrongly appear to know
+        # all values. A gap in the epoch numbers always makes them begin a new count epoch (`has_all_values` in
+        # counter/protocol/recovery.py).
         epoch += 1
     order = Begin(
         epoch=epoch,

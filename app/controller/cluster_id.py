@@ -1,7 +1,7 @@
-"""The ID that etcd gives to a cluster which begins with one member: a hash of hashes of its token and its URL.
+"""The ID that etcd assigns to a new single-member cluster. It is a hash of the member's peer URL and the token.
 
-By this ID, the controller knows to which epoch a member's data belong, even before a quorum has ever answered. Source:
-computeMemberID and genID in server/etcdserver/api/membership of etcd 3.6.
+This ID tells the controller which epoch a member's data belongs to, even before the cluster has ever had a quorum.
+Source: computeMemberID and genID in server/etcdserver/api/membership of etcd 3.6.
 """
 
 from hashlib import sha1

@@ -3,8 +3,8 @@
 Two controllers may run at once, if a node that was considered lost still runs. Three rules make that safe:
 
 - A decision is valid only if nobody has written the record since the controller read it.
-- Before a controller acts, it writes something new into the record.
-- It changes etcd's list of members only if the list is still as the controller has observed it.
+- Before a controller acts, it always modifies the record, which invalidates the other controller's pending decision.
+- A controller changes etcd's member list only if the list has not changed since the controller observed it.
 """
 
 import logging
@@ -28,10 +28,11 @@ from service.advice import add_flags
 
 _log = logging.getLogger(__name__)
 
-# Seconds between two passes. Waiting members ask again sooner than that.
+# Interval between reconciliation passes, in seconds. Waiting members resend their reports sooner than that.
 _PASS_INTERVAL = 0.5
 
-# Additional seconds while everything is healthy and no member asks. Each observation costs all members processor time.
+# Extra delay between passes, in seconds, while everything is healthy and no member is waiting. Each observation costs
+# CPU time on all members.
 _IDLE_INTERVAL = 3.0
 
 
@@ -39,8 +40,8 @@ class Controller:
     """One controller. Its decisions depend on the record, on what it observes, and on what `Observer` remembers.
 
     Attributes:
-        status: The last decision: `row` (its rule), `says` (its message) and `urgent` (whether somebody should read the
-            message).
+        status: The last decision: `row` (its rule), `says` (its message) and `urgent` (whether the message needs an
+            operator's attention).
     """
 
     def __init__(
@@ -75,14 +76,14 @@ class Controller:
     def reconcile_once(self) -> None:
         """Observe, decide and act once. Raises UnavailableError and RecordError."""
         record, config_map = self._kubernetes.read_record()
-        # Reports that are older than the record may describe what the last decision has changed since.
+        # Read the reports after the record. An older report may describe a state that the last decision has changed.
         reports = self._waiting_members.reports()
         facts = self._observer.observe(record, reports, self._waiting_members.asking_to_stop())
         decision = decide(record, facts, secrets.token_hex(16))
         if decision.record != record or decision.has_effects:
             writer = f"{self._name} {time.time():.3f}"
-            # Members must still wait for their orders. If the one that has to begin an epoch is gone, this epoch never
-            # begins, and another member has to begin the next one.
+            # Abandon the decision if a member is no longer waiting for its order. Otherwise, the record could name an
+            # epoch whose seed is gone. That epoch would never begin, and another member would have to begin the next.
             latest_reports = self._waiting_members.reports()
             if any(latest_reports.get(member) != reports[member] for member in decision.orders):
                 return
@@ -92,7 +93,7 @@ class Controller:
         self._metrics.update(decision, facts)
         orders = decision.orders
         if self._change_membership(decision, facts):
-            # A member that joins must know the whole list, which has just changed.
+            # Drop the Join orders, because they contain the member list, which has just changed.
             orders = {member: order for member, order in orders.items() if not isinstance(order, Join)}
         self._act(decision)
         self._waiting_members.answer(reports, orders, str(self.status["says"]))
@@ -102,10 +103,10 @@ class Controller:
         self._maintenance.run(facts)
 
     def _change_membership(self, decision: Decision, facts: Facts) -> bool:
-        """Make the first change that etcd accepts. Returns whether etcd's list may have changed."""
+        """Apply the first membership change that etcd accepts. Returns whether the member list may have changed."""
         for change in decision.changes:  # noqa: SIM110 - the calls have effects
             if self._members.change_membership(change, facts):
-                return True  # the other changes were decided for the previous list
+                return True  # the remaining changes are based on the previous member list
         return False
 
     def _act(self, decision: Decision) -> None:
@@ -114,7 +115,7 @@ class Controller:
             try:
                 self._kubernetes.act(action)
             except UnavailableError as error:
-                _log.warning("can't do %s, trying again: %s", action, error)  # the next pass decides it again
+                _log.warning("can't do %s, trying again: %s", action, error)  # the next pass retries the action
 
     def _set_status(self, row: str, message: str, *, is_urgent: bool) -> None:
         message = add_flags(message, {"--namespace": self._kubernetes.namespace})

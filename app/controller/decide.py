@@ -1,7 +1,7 @@
-"""The decision, a pure function: how each member starts, and which ones etcd lists. docs/internals.md has its rules.
+"""The controller's decision, as a pure function: how each member starts, and which members etcd should have.
 
-`reconcile.py` decides while a quorum answers, and `bootstrap.py` otherwise. This module chooses between them, and adds
-what applies to both: updates, stops and warnings.
+`reconcile.py` decides while etcd has a quorum, and `bootstrap.py` decides otherwise. This module chooses between them,
+and adds what applies in both cases: pod updates, permissions to stop, and warnings. docs/internals.md lists the rules.
 """
 
 from collections.abc import Mapping
@@ -32,14 +32,14 @@ def decide(record: Record, facts: Facts, token: str) -> Decision:
 
 
 def _scaled_to_zero_message(record: Record, facts: Facts) -> str:
-    """Return the only advice that helps. Any other would take the members for lost."""
-    # All members with a volume must start, even if the config has fewer by now.
+    """Return the advice to scale etcd up. The usual advice would wrongly treat the members as lost."""
+    # All members with a volume must start, even if the configured number of members has been reduced since.
     replicas = record.size or facts.kubernetes.members_wanted
     return f"etcd is scaled to 0. To start it, run `kubectl scale statefulset etcd --replicas={replicas}`"
 
 
 def _hold_back_older_etcd(decision: Decision, facts: Facts) -> Decision:
-    """Have members wait if their etcd is too old to read the data. It would only fail."""
+    """Withhold the start orders of members whose etcd version is too old to read the data, since etcd would fail."""
     min_version, starting_orders = decision.record.min_etcd_version, (Start, Join)
     too_old = {
         member
@@ -62,7 +62,7 @@ def _report_expiry(decision: Decision, facts: Facts) -> Decision:
     message = f"certificates have expired, so no new connection reaches {pod_names(facts.expired)}"
     if not facts.expired <= facts.kubernetes.rollout.outdated:
         message += ". Run `pulumi up`, and restart no pod until then"
-    is_well = decision.rule is Rule.ALL_WELL  # over connections that are still open
+    is_well = decision.rule is Rule.ALL_WELL  # the members still look healthy over existing connections
     return replace(
         decision,
         rule=Rule.REPLACE_MEMBERS if is_well else decision.rule,
@@ -72,7 +72,7 @@ def _report_expiry(decision: Decision, facts: Facts) -> Decision:
 
 
 def _allow_stops(decision: Decision, facts: Facts) -> Decision:
-    """Decide which of the members that ask to stop may do so."""
+    """Decide which of the members that have asked for permission to stop get it."""
     allowed_to_stop = facts.asking_to_stop & (decision.restarted | rollout.members_allowed_to_stop(facts))
     message = decision.message
     if delayed := facts.asking_to_stop - allowed_to_stop:
@@ -119,9 +119,9 @@ def _decide(record: Record, facts: Facts, token: str) -> Decision:
 
 
 def _set_copies_aside(record: Record, members: Mapping[int, MemberFacts]) -> Decision:
-    """Keep etcd from running on restored volumes, because it would forget what it has committed since they were copied.
+    """Keep etcd from running on restored volumes, which lack everything that was committed after they were copied.
 
-    These members then have no data, so they are replaced, or the next epoch begins.
+    The members set their data aside. Later decisions then either replace these members or begin the next epoch.
     """
     orders = {member: SetAside() for member, member_facts in members.items() if member_facts.is_waiting}
     # The new pods will ask the controller for orders.
@@ -133,7 +133,7 @@ def _set_copies_aside(record: Record, members: Mapping[int, MemberFacts]) -> Dec
 
 
 def _replace_member(record: Record, facts: Facts, member: int) -> Decision:
-    """Delete the claim of a member that is permanently lost, and then the pod that uses the claim."""
+    """Delete the volume claim of a permanently lost member, and then the pod that uses the claim."""
     pod_uid, claim = facts.kubernetes.pod_uids.get(member, ""), facts.kubernetes.claims.get(member)
     if claim is None or claim.uid != record.progress.claim_uid:
         new_record = replace(record, progress=replace(record.progress, state=DONE))

@@ -1,6 +1,6 @@
-"""A decision of the controller: orders for members, changes of etcd's list of members, and actions in Kubernetes.
+"""A controller decision: orders for members, etcd membership changes, and Kubernetes actions.
 
-All of them may be repeated. Each names its target exactly, so that one that comes late does nothing.
+All of them are safe to retry. Each identifies its target exactly, so it has no effect if it arrives too late.
 """
 
 from collections.abc import Iterable, Mapping, Set
@@ -14,32 +14,32 @@ from member.messages import Order
 
 @dataclass(frozen=True)
 class Remove:
-    """Remove a member from etcd's list."""
+    """Remove a member from the etcd cluster."""
 
     member_id: int
 
 
 @dataclass(frozen=True)
 class Add:
-    """Add a member to etcd's list, as a learner."""
+    """Add a member to the etcd cluster as a learner."""
 
     member: int
 
 
 @dataclass(frozen=True)
 class Promote:
-    """Let a learner vote."""
+    """Promote a learner to a voting member."""
 
     member_id: int
 
 
 @dataclass(frozen=True)
 class Downgrade:
-    """Keep etcd's data readable for the previous version, so that an update can be undone at any time.
+    """Keep etcd's data readable by the previous etcd version, so that an update can be rolled back at any time.
 
     Otherwise etcd upgrades its data as soon as all members run the new version. After that, it may be too late for a
-    downgrade, because etcd begins one only while all members answer. During a downgrade, no member can join. Source:
-    server/etcdserver/version/monitor.go and cluster_util.go of etcd 3.7.
+    downgrade, because etcd starts a downgrade only while all members are reachable. During a downgrade, no member can
+    join. Source: server/etcdserver/version/monitor.go and cluster_util.go of etcd 3.7.
     """
 
 
@@ -49,12 +49,12 @@ class DeletePod:
 
     member: int
     uid: str
-    grace_seconds: int | None = None  # None: the pod's own grace period; 0: its node is permanently lost
+    grace_seconds: int | None = None  # None uses the pod's own grace period; 0 is for a permanently lost node
 
 
 @dataclass(frozen=True)
 class DeleteClaim:
-    """Delete the volume claim with this UID, and so its volume."""
+    """Delete the volume claim with this UID, which also deletes its volume."""
 
     member: int
     uid: str
@@ -62,7 +62,7 @@ class DeleteClaim:
 
 @dataclass(frozen=True)
 class Scale:
-    """Set the StatefulSet's replicas, if it has not changed since."""
+    """Set the StatefulSet's replica count, but only if the StatefulSet still has this resource version."""
 
     replicas: int
     resource_version: str
@@ -74,22 +74,23 @@ KubernetesAction = DeletePod | DeleteClaim | Scale
 
 class Rule(StrEnum):
     ALL_WELL = "all_well"
-    REPLACE_MEMBERS = "replace_members"  # a quorum answers, and members start, or are added or removed
-    COME_BACK = "come_back"  # no quorum answers, but there may be one again
-    RESTORE = "restore"  # there can't be a quorum any more, so the next epoch begins
-    ON_PURPOSE = "on_purpose"  # a manual request
+    REPLACE_MEMBERS = "replace_members"  # etcd has a quorum, and members are being started, added or removed
+    COME_BACK = "come_back"  # etcd has no quorum, but may regain it
+    RESTORE = "restore"  # the quorum is permanently lost, so the next epoch begins
+    ON_PURPOSE = "on_purpose"  # a manual request is being carried out
 
 
 @dataclass(frozen=True)
 class Decision:
     rule: Rule
-    message: str  # for the log: what is done, or what is waited for and which command helps
-    record: Record  # to be written before anything is done
-    orders: Mapping[int, Order] = field(default_factory=dict)  # for members that wait; the others get `message`
-    changes: tuple[MembershipChange, ...] = ()  # only the first that etcd accepts is made
+    message: str  # says what the controller is doing or waiting for, and which command an operator can run
+    record: Record  # the controller writes this record before it acts
+    # Orders by member. A waiting member without an order is told to keep waiting, with `message` as the reason.
+    orders: Mapping[int, Order] = field(default_factory=dict)
+    changes: tuple[MembershipChange, ...] = ()  # only the first change that etcd accepts is applied
     actions: tuple[KubernetesAction, ...] = ()
-    allowed_to_stop: frozenset[int] = frozenset()  # only members that ask for it
-    is_urgent: bool = False  # whether somebody should read the message
+    allowed_to_stop: frozenset[int] = frozenset()  # a subset of the members that have asked to stop
+    is_urgent: bool = False  # whether the message needs an operator's attention
 
     @property
     def has_effects(self) -> bool:
@@ -97,17 +98,17 @@ class Decision:
 
     @property
     def restarted(self) -> frozenset[int]:
-        """The members whose pods are deleted."""
+        """The members whose pods this decision deletes."""
         return frozenset(action.member for action in self.actions if isinstance(action, DeletePod))
 
 
 def pod_names(members: Iterable[int]) -> str:
-    """Return the names of members' pods, for a sentence."""
+    """Return the members' pod names as a comma-separated list, for use in messages."""
     return ", ".join(f"etcd-{member}" for member in sorted(members))
 
 
 def no_answer_message(members: Set[int], expected_back: Set[int]) -> str:
-    """Return what operators can do about members that don't answer. For those expected back, waiting is enough."""
+    """Return advice about unreachable members. It suggests replacing only members that are not in `expected_back`."""
     pods = " ".join(f"etcd-{member}" for member in sorted(members))
     # Each command deletes a member's volume, so it must be clear which member it is for.
     commands = [
@@ -118,7 +119,7 @@ def no_answer_message(members: Set[int], expected_back: Set[int]) -> str:
 
 
 def must_merge(request: ManualRequest | None, bucket: BucketFacts) -> bool:
-    """Return whether a request has to continue the count from two histories: the deployment's, and the bucket's."""
+    """Return whether a request has to merge two histories: this deployment's, and a different one in the bucket."""
     return request is not None and not request.back and bucket.has_other_history
 
 
@@ -127,7 +128,7 @@ def unreadable_history_message(bucket: BucketFacts) -> str:
 
 
 def missing_source_message(request: ManualRequest, bucket: BucketFacts) -> str:
-    """Return what people must do if the data that they want to restore are not there."""
+    """Return the message for an operator who has requested a restore from data that is unavailable."""
     if must_merge(request, bucket) and not bucket.is_readable:
         return f"the restore waits, because {unreadable_history_message(bucket)}"
     if request.wish is Wish.MEMBER:

@@ -1,4 +1,4 @@
-"""The facts on which the controller decides: about the members, etcd's quorum, backup and Kubernetes."""
+"""The facts that the controller's decision is based on: members, etcd's quorum, the backup service and Kubernetes."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -6,22 +6,23 @@ from dataclasses import dataclass, field
 from etcd.status import Sizes, Status
 from member.messages import DataVersion
 
-# The previous minor version of etcd. The controller keeps etcd's data readable for it. Members of releases with this
-# version don't report it.
+# The previous minor version of etcd. The controller keeps etcd's data readable by this version. A member that reports
+# no etcd version is assumed to run this one, because the releases that shipped it did not report a version.
 PREVIOUS_ETCD = (3, 6)
 
 
 @dataclass(frozen=True)
 class MemberFacts:
-    """The facts about one member. If a member does not answer, there are none, unless it has no volume."""
+    """The facts about one member. An unreachable member has no MemberFacts, unless it is known to have no volume."""
 
-    pod_uid: str  # of the pod that answers
-    is_waiting: bool = False  # whether its launcher waits for an order; if not, and it has a volume, etcd runs
+    pod_uid: str  # the UID of the pod that answered
+    # Whether the launcher is waiting for an order. If it is not, and the member has a volume, etcd is running.
+    is_waiting: bool = False
     data: DataVersion | None = None
-    aside: DataVersion | None = None  # the data that it has put aside
-    problem: str = ""  # why it can't carry out its last order, in its own words
-    etcd_version: tuple[int, ...] = PREVIOUS_ETCD  # only known while it waits
-    has_volume: bool = True  # if not, it has no data, and no pod that answers
+    aside: DataVersion | None = None  # the data that the member has set aside in `data.old`
+    problem: str = ""  # why the member's last order failed, as the member reports it
+    etcd_version: tuple[int, ...] = PREVIOUS_ETCD  # only known while the member waits for an order
+    has_volume: bool = True  # a member without a volume has no data and no running pod
 
 
 WITHOUT_VOLUME = MemberFacts("", has_volume=False)
@@ -29,68 +30,69 @@ WITHOUT_VOLUME = MemberFacts("", has_volume=False)
 
 @dataclass(frozen=True)
 class ListedMember:
-    """One entry of etcd's list of members."""
+    """One entry in etcd's member list."""
 
     id: int
-    member: int | None  # its number; None: its URL does not belong to this deployment
+    member: int | None  # the member's number, or None if its peer URL does not belong to this deployment
     is_voter: bool = True
     is_unstarted: bool = False  # whether it was added as a learner, and has not started yet
-    is_healthy: bool = True  # whether it answers, knows the leader and has nearly all that the leader has
-    sizes: Sizes | None = None  # of its database, if it reports them
+    is_healthy: bool = True  # whether the member answers, knows the leader, and is in sync
+    sizes: Sizes | None = None  # the database sizes, if the member reports them
 
 
 @dataclass(frozen=True)
 class QuorumFacts:
-    """etcd's cluster, as a quorum reports it."""
+    """The state of the etcd cluster, as reported by a member that has a quorum."""
 
     epoch: int
     cluster_id: int
     listed_members: tuple[ListedMember, ...]
     leader_id: int = 0
-    # IDs of the members that an alarm CORRUPT names; 0: no majority shows whose data are wrong.
+    # IDs of the members with a CORRUPT alarm. The ID 0 means that no majority shows which member's data is wrong.
     corrupt: frozenset[int] = frozenset()
-    no_space: frozenset[int] = frozenset()  # the same of NOSPACE; with such an alarm, nothing is counted
-    min_etcd_version: tuple[int, ...] = ()  # the oldest that can read its data, such as (3, 6)
+    no_space: frozenset[int] = frozenset()  # IDs of the members with a NOSPACE alarm, which blocks counting
+    min_etcd_version: tuple[int, ...] = ()  # the oldest etcd version that can read the data, such as (3, 6)
 
 
 @dataclass(frozen=True)
 class BucketFacts:
-    """Backup's copy outside the cluster. Backup itself fetches the data that are there."""
+    """The state of the bucket, as the backup service reports it. Only that service downloads data from the bucket."""
 
-    last_epoch: int = 0  # the highest that it is known to have, even if its data can't be used
-    may_have_count: bool = False  # unless it was just read, and has nothing
-    problem: str = ""  # in backup's words, with the remedy
-    has_other_history: bool = False  # whether its newest data are those of another history of the count
-    is_readable: bool = False  # whether backup can read it now, and may use its data
-    is_awaited: bool = False  # whether backup has just started, and is still trying to read it
+    last_epoch: int = 0  # the highest epoch known to be in the bucket, even if that epoch's data is unusable
+    may_have_count: bool = False  # true unless the bucket was just read and found empty
+    problem: str = ""  # the backup service's error message, including the remedy
+    has_other_history: bool = False  # whether the bucket's newest data belongs to another history
+    is_readable: bool = False  # whether the backup service can read the bucket now, and is allowed to use its data
+    is_awaited: bool = False  # whether the backup service has just started, and is still trying to read the bucket
 
 
 @dataclass(frozen=True)
 class BackupFacts:
-    # By name. Epoch 0 means that a snapshot was uploaded, and not taken from this deployment.
+    # The snapshots by name. Epoch 0 means that a snapshot was uploaded, and not taken from this deployment.
     snapshots: Mapping[str, DataVersion] = field(default_factory=dict)
-    newest_snapshot: str = ""  # the name of the newest one taken from this deployment
-    journal_end: DataVersion | None = None  # what the newest snapshot has with the journal after it
-    is_empty: bool = True  # whether there is nothing at all, not even damaged files
-    bucket: BucketFacts = BucketFacts()  # empty if none is configured
+    newest_snapshot: str = ""  # the name of the newest snapshot that was taken from this deployment
+    journal_end: DataVersion | None = None  # the version reached by replaying the journal on the newest snapshot
+    is_empty: bool = True  # whether the snapshot volume has no snapshots at all, not even damaged ones
+    bucket: BucketFacts = BucketFacts()  # has default values if no bucket is configured
 
 
 @dataclass(frozen=True)
 class Claim:
     uid: str
-    has_volume: bool = True  # whether there ever was one, or a copy is being restored; if not, there are no data
-    is_terminating: bool = False  # whether it is being deleted, which takes until its pod is gone
+    # Whether a volume was ever bound to the claim, or is being restored from a copy. If not, there is no data.
+    has_volume: bool = True
+    is_terminating: bool = False  # whether the claim is being deleted, which completes only once its pod is gone
 
 
 @dataclass(frozen=True)
 class Rollout:
-    """The progress of an update of the members' pods, and their conditions. Each set has members' numbers."""
+    """The update progress and conditions of the members' pods. Each set contains member numbers."""
 
     ready: frozenset[int] = frozenset()
-    outdated: frozenset[int] = frozenset()  # an update has yet to replace their pods
+    outdated: frozenset[int] = frozenset()  # their pods don't have the StatefulSet's newest revision yet
     terminating: frozenset[int] = frozenset()  # their pods are being deleted
     on_lost_nodes: frozenset[int] = frozenset()  # Kubernetes gets no answer from their nodes
-    starting: frozenset[int] = frozenset()  # their pods have a node, and wait for their image or volume
+    starting: frozenset[int] = frozenset()  # their pods are scheduled, but wait for an image or a volume
 
 
 @dataclass(frozen=True)
@@ -98,13 +100,14 @@ class KubernetesFacts:
     """The members' pods and volumes, as Kubernetes reports them."""
 
     members_wanted: int  # how many members are configured
-    replicas: int  # of the StatefulSet; 0 also if it does not exist, or is being deleted
-    resource_version: str = ""  # of the StatefulSet; it changes with `replicas`
+    replicas: int  # the StatefulSet's replica count, or 0 if the StatefulSet is missing or being deleted
+    resource_version: str = ""  # the StatefulSet's resource version, which changes whenever `replicas` does
     pod_uids: Mapping[int, str] = field(default_factory=dict)
     claims: Mapping[int, Claim] = field(default_factory=dict)
     crashing: frozenset[int] = frozenset()  # members whose etcd fails whenever it is started
     rollout: Rollout = Rollout()
-    last_failures: Mapping[int, tuple[str, str]] = field(default_factory=dict)  # the reason and the time
+    # The reason and time of the last etcd failure, by member.
+    last_failures: Mapping[int, tuple[str, str]] = field(default_factory=dict)
     is_scaled_to_zero: bool = False  # whether the StatefulSet exists, but has no replicas
 
 
@@ -112,14 +115,16 @@ class KubernetesFacts:
 class Facts:
     members: Mapping[int, MemberFacts]
     kubernetes: KubernetesFacts
-    quorum: QuorumFacts | None = None  # None: no quorum answers
-    backup: BackupFacts | None = None  # None: it does not answer, or was not asked
-    recently_answered: frozenset[int] = frozenset()  # but don't answer now: they may be restarting
+    quorum: QuorumFacts | None = None  # None if etcd has no reachable quorum
+    backup: BackupFacts | None = None  # None if the backup service does not answer, or was not queried
+    # Members that answered recently but don't now, and may be restarting.
+    recently_answered: frozenset[int] = frozenset()
     asking_to_stop: frozenset[int] = frozenset()  # the members whose pods are being deleted, and that still serve
-    expired: frozenset[int] = frozenset()  # the members that no new connection reaches, as a certificate has expired
+    expired: frozenset[int] = frozenset()  # members that new connections can't reach because a certificate has expired
     has_tls: bool = False
-    statuses: Mapping[int, Status] = field(default_factory=dict)  # of the members that serve clients
-    last_bucket: BucketFacts = BucketFacts()  # what backup has said before, if it does not answer now
+    statuses: Mapping[int, Status] = field(default_factory=dict)  # the status of each member that serves clients
+    # The bucket's last known state, used while the backup service does not answer.
+    last_bucket: BucketFacts = BucketFacts()
 
     @property
     def bucket(self) -> BucketFacts:
@@ -131,7 +136,7 @@ class Facts:
 
     @property
     def serving(self) -> frozenset[int]:
-        """The healthy members that vote."""
+        """The healthy voting members."""
         listed_members = self.quorum.listed_members if self.quorum is not None else ()
         return frozenset(
             listed.member
@@ -141,8 +146,10 @@ class Facts:
 
     @property
     def may_serve(self) -> frozenset[int]:
-        """The members that are not down. Kubernetes and etcd must agree that a member is down, because a probe may fail
-        although it serves, and etcd knows no healthy member during an election.
+        """The members that are not down.
+
+        A member counts as down only if Kubernetes and etcd agree. A member may fail its probe although it serves, and
+        during an election etcd reports no member as healthy.
 
         Members with expired certificates keep their open connections, and so stay ready. They count as down anyway,
         because no updated pod can reach them.
@@ -156,7 +163,7 @@ class Facts:
 
     @property
     def voter_count(self) -> int:
-        """The number of members that vote, healthy or not. It is 0 if no quorum answers."""
+        """The number of voting members, healthy or not, or 0 if etcd has no quorum."""
         return sum(listed.is_voter for listed in self.quorum.listed_members) if self.quorum is not None else 0
 
     @property

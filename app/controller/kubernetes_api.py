@@ -1,4 +1,4 @@
-"""Access to Kubernetes with its official client: to the record, and to the members' pods and volumes."""
+"""Access to the record and to the members' pods and volumes, through the official Kubernetes client."""
 
 import ssl
 from collections.abc import Callable, Iterator, Mapping
@@ -18,31 +18,32 @@ _CONFIG_NAME = "etcd-config"
 _WORKLOAD = "etcd"
 _CONTAINER = "etcd"
 
-# Seconds for connecting, and for the answer.
+# Connect timeout and read timeout, in seconds.
 _TIMEOUT = (1.0, 3.0)
 
-# Kubernetes' reasons that mean a failure of etcd. The etcd of a member that was removed ends as `Completed`.
+# Container termination reasons that mean that etcd has failed. When a member is removed from the cluster, its etcd
+# exits with the reason `Completed`.
 _FAILURE_REASONS = ("OOMKilled", "Error")
 
-# After so many failed starts in a row, and if the kubelet delays the next one, a member's data count as damaged.
+# A member's data counts as damaged after this many consecutive failed starts, once the pod is in CrashLoopBackOff.
 _FAILED_STARTS_LIMIT = 4
 
-# The label that names a pod's revision of the StatefulSet.
+# The pod label that holds the StatefulSet revision from which the pod was created.
 _REVISION_LABEL = "controller-revision-hash"
 
-# Exit codes from here on mean that a signal ended the process.
+# Exit codes of this value or higher mean that a signal killed the process.
 _FIRST_SIGNAL_EXIT_CODE = 128
 
-# The object does not exist, is another one by now, or has another version.
+# HTTP statuses that mean that the object does not exist, or that its UID or resource version has changed.
 _TARGET_GONE = (404, 409)
 
 
 class UnavailableError(Exception):
-    """Kubernetes did not answer, or refused. The text says why."""
+    """The Kubernetes API did not respond, or rejected the request. The message gives the reason."""
 
 
 class KubernetesApi:
-    """The calls that the controller needs. For use by one thread. Every method raises UnavailableError."""
+    """The Kubernetes calls that the controller needs. Not thread-safe. Every method may raise UnavailableError."""
 
     def __init__(self, namespace: str) -> None:
         """Raises UnavailableError if this process has no service account, which only pods have."""
@@ -51,38 +52,40 @@ class KubernetesApi:
         except config.ConfigException as error:
             raise UnavailableError(f"the pod has no account for Kubernetes: {error}") from error
         self.namespace = namespace
-        # By default, the client repeats a failed call, which then takes up to four times the timeout.
+        # By default, the client retries a failed call, which can then take up to four times the timeout.
         configuration = client.Configuration.get_default_copy()
         configuration.retries = 0
-        configuration.proxy = None  # a proxy from the environment is for other traffic
+        configuration.proxy = None  # a proxy set in the environment is not meant for the Kubernetes API
         api = client.ApiClient(configuration)
-        # From Python 3.13 on, an authority without a key identifier, like that of Amazon's EKS, would be refused:
+        # Python 3.13 and later reject a CA certificate without a key identifier, such as the one that Amazon EKS uses:
         # https://github.com/kubernetes-client/python/issues/2394
         ssl_context = ssl.create_default_context(cafile=configuration.ssl_ca_cert)
         ssl_context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         api.rest_client.pool_manager.connection_pool_kw["ssl_context"] = ssl_context
         self._core = client.CoreV1Api(api)
         self._apps = client.AppsV1Api(api)
-        # By the pod's UID: its restart count when etcd was last healthy.
+        # Each pod's restart count when its etcd was last healthy, by pod UID.
         self._restarts_when_healthy: dict[str, int] = {}
 
     def read_record(self) -> tuple[Record, Any]:
-        """Return the record, and the ConfigMap that contains it. Raises RecordError, too."""
+        """Return the record, and the ConfigMap that contains it. Also raises RecordError."""
         config_map = self._read_required(self._core.read_namespaced_config_map, _RECORD_NAME)
         return parse_record(config_map.data or {}), config_map
 
     def write_record(self, record: Record, config_map: Any, writer: str) -> bool:  # noqa: ANN401  # the client has no types
-        """Write the record, unless it was written since it was read. Returns whether this call wrote it.
+        """Write the record, unless the ConfigMap has changed since it was read. Returns whether the write succeeded.
 
-        `config_map` is what `read_record` returned. `writer` must be different each time.
+        `config_map` is the object that `read_record` returned. `writer` must be different in each call, so that every
+        write changes the ConfigMap's resource version.
         """
         config_map.data = encode_record(record, writer)
         return self._call(self._core.replace_namespaced_config_map, _RECORD_NAME, body=config_map) is not None
 
     def observe(self, size: int) -> KubernetesFacts:
-        """Return the pods and volumes of the first `size` members, and of all others that are wanted.
+        """Return the pods and volumes of the first `size` members, and of any further members that should exist.
 
-        The StatefulSet may have been scaled to more pods than MAX_MEMBERS. The controller has no right to read those.
+        The StatefulSet may have been scaled beyond MAX_MEMBERS. The extra pods are skipped, because the controller
+        lacks permission to read them.
         """
         settings = self._read_required(self._core.read_namespaced_config_map, _CONFIG_NAME).data or {}
         if not settings.get("members", "").isdigit():
@@ -143,8 +146,9 @@ class KubernetesApi:
     def _is_crashing(self, pod_uid: str, container: Any) -> bool:  # noqa: ANN401  # the client has no types
         """Return whether etcd fails whenever it is started.
 
-        Kubernetes counts all restarts in a pod's life. Here, the count begins again if etcd was healthy meanwhile, or
-        if it was killed, for example because it ran out of memory. That says nothing about the member's data.
+        Kubernetes counts all restarts in a pod's lifetime. This method resets its own count whenever etcd is healthy.
+        It also resets the count if etcd was killed, for example for running out of memory, because being killed says
+        nothing about the member's data.
         """
         termination, waiting = container.last_state.terminated, container.state.waiting
         is_at_fault = (
@@ -158,7 +162,7 @@ class KubernetesApi:
         return starts >= _FAILED_STARTS_LIMIT and waiting is not None and waiting.reason == "CrashLoopBackOff"
 
     def _call(self, method: Callable[..., Any], name: str, **arguments: object) -> Any:  # noqa: ANN401
-        """Return Kubernetes' answer, or None if the object does not exist, or is another one by now."""
+        """Return the API response, or None if the object does not exist, or its UID or resource version has changed."""
         try:
             return method(name, self.namespace, _request_timeout=_TIMEOUT, **arguments)
         except ApiException as error:
@@ -178,21 +182,21 @@ class KubernetesApi:
     def _read_existing(
         self, read: Callable[..., Any], name_of: Callable[[int], str], members: range
     ) -> Iterator[tuple[int, Any]]:
-        """Yield each member that has an object of this kind, with the object."""
+        """Yield (member, object) for each member whose Kubernetes object exists."""
         for member in members:
             if (live := self._call(read, name_of(member))) is not None:
                 yield member, live
 
 
 def _parse_claim(claim: Any) -> Claim:  # noqa: ANN401  # the client has no types
-    # While a copy is being restored, the claim has no volume yet. It names a snapshot, or selects a volume.
+    # While a volume is being restored from a copy, the claim is not bound yet, but it has a data source or a selector.
     has_volume = bool(claim.spec.volume_name or claim.spec.data_source_ref or claim.spec.selector)
     return Claim(claim.metadata.uid, has_volume, claim.metadata.deletion_timestamp is not None)
 
 
 def _parse_rollout(stateful_set: Any, pods: Mapping[int, Any]) -> Rollout:  # noqa: ANN401  # the client has no types
     revisions = {member: pod.metadata.labels.get(_REVISION_LABEL) for member, pod in pods.items()}
-    # Until Kubernetes has seen the newest template, the status names the revision of an earlier one.
+    # Until Kubernetes has observed the newest pod template, `update_revision` still refers to an earlier template.
     is_current = stateful_set.status.observed_generation == stateful_set.metadata.generation
     newest_revision = stateful_set.status.update_revision
     conditions = {
@@ -203,7 +207,8 @@ def _parse_rollout(stateful_set: Any, pods: Mapping[int, Any]) -> Rollout:  # no
         ready=frozenset(member for member, met in conditions.items() if "Ready" in met),
         outdated=frozenset(member for member in pods if is_current and revisions[member] != newest_revision),
         terminating=frozenset(member for member, pod in pods.items() if pod.metadata.deletion_timestamp is not None),
-        # On a lost node, Kubernetes changes only `Ready` of the pods: MarkPodsNotReady in package controller/util/node.
+        # When a node is lost, Kubernetes clears its pods' `Ready` condition, but leaves `ContainersReady` true. Source:
+        # MarkPodsNotReady in the package controller/util/node.
         on_lost_nodes=frozenset(
             member for member, met in conditions.items() if "ContainersReady" in met and "Ready" not in met
         ),

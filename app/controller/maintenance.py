@@ -1,4 +1,4 @@
-"""Maintenance of etcd while a quorum answers: setting up users, clearing alarms, freeing space in a full database."""
+"""etcd maintenance while there is a quorum: setting up users, clearing alarms, and freeing space in a full database."""
 
 import logging
 import threading
@@ -14,25 +14,25 @@ from member.addresses import member_name
 
 _log = logging.getLogger(__name__)
 
-# Seconds between two attempts to free space.
+# Minimum interval between attempts to free space, in seconds.
 _FREE_SPACE_INTERVAL = 30.0
 
-# A NOSPACE alarm is cleared if each database's file is smaller than this share of its quota.
+# A NOSPACE alarm is cleared once every member's database file is smaller than this fraction of its quota.
 _MAX_FILE_SHARE = 0.9
 
 
 class Maintenance:
-    """Maintains etcd. For use by one thread."""
+    """Runs etcd's maintenance tasks. Not thread-safe."""
 
     def __init__(self, members: Members, metrics: Metrics) -> None:
         self._members = members
         self._metrics = metrics
         self._thread: threading.Thread | None = None
         self._last_free_space_run = 0.0
-        self._cluster_with_users = 0  # its ID
+        self._cluster_with_users = 0  # the ID of the last cluster in which users were set up
 
     def run(self, facts: Facts) -> None:
-        """Do what is needed now. What fails is repeated after the next observation."""
+        """Run the maintenance tasks that are due. A task that fails is retried after the next observation."""
         quorum, leader = facts.quorum, facts.leader
         if quorum is None or leader is None or (self._thread is not None and self._thread.is_alive()):
             return
@@ -42,8 +42,8 @@ class Maintenance:
                 set_up_users(client.auth)
                 self._cluster_with_users = quorum.cluster_id
             unlisted_ids = quorum.corrupt - {listed.id for listed in quorum.listed_members}
-            # An alarm blocks all writes, so it must not outlive its member. One that names no member (0) stays until
-            # another one names a member, and that has been removed.
+            # An alarm blocks all writes, so clear it once its member has been removed. An alarm with the member ID 0
+            # names no member. It stays until another alarm names a member, and that member has been removed.
             for member_id in sorted(unlisted_ids) if unlisted_ids != {0} else ():
                 client.disarm("CORRUPT", member_id)
         except EtcdError as error:
@@ -53,7 +53,7 @@ class Maintenance:
             self._thread.start()
 
     def _free_space(self, quorum: QuorumFacts, facts: Facts) -> None:
-        """Compact the data, defragment one member after the other, the leader last, and clear the alarm if that helped.
+        """Compact and defragment the members one at a time, the leader last. Clear the alarm if that freed enough.
 
         A member does not answer while it is defragmented (4.4 s with 400 MB in use). That costs nothing, because the
         alarm blocks counting anyway.

@@ -1,4 +1,4 @@
-"""Access to etcd: the status of each member, the facts that a quorum reports, and changes of the list of members."""
+"""Access to etcd: each member's status, the cluster state that a quorum reports, and membership changes."""
 
 import logging
 import re
@@ -20,23 +20,24 @@ from service.tls import CertificateError, Identity, is_expiry
 
 _log = logging.getLogger(__name__)
 
-# Seconds. Members that wait for an order wait for these calls, too.
+# Request timeout, in seconds. It is short because slow requests also delay the members that wait for an order.
 _TIMEOUT = 1.0
 
-# Messages with which etcd refuses a change, although the status of the answer would mean that it is unavailable. The
-# first comes until its members have been connected for five seconds, the second if too few members would be left.
+# Error messages that mean that etcd has rejected a change, although their gRPC status suggests that etcd is
+# unavailable. etcd returns the first message until its members have been connected for five seconds, and the second if
+# too few members would remain.
 _REFUSALS = ("unhealthy cluster", "not enough started members")
 
 _PEER_URL = re.compile(rf"https?://etcd([0-9]+):{PEER_PORT}")
 
 
 class MemberAnswers(NamedTuple):
-    """The answers of all members.
+    """The results of querying all members.
 
     Attributes:
         cluster_ids: The ID of each member's cluster.
         statuses: The status of each member that serves clients.
-        quorum: What a quorum reports, or None if none answers.
+        quorum: The cluster state, or None if etcd has no reachable quorum.
         expired: The members that accept no new connection, because a certificate has expired.
     """
 
@@ -47,34 +48,35 @@ class MemberAnswers(NamedTuple):
 
 
 class Members:
-    """Calls all members at the same time. For use by one thread."""
+    """A client that queries all members in parallel. Not thread-safe."""
 
     def __init__(self, identity: Identity | None = None) -> None:
-        """`identity` is the controller's own, or None if members don't use TLS."""
+        """`identity` is the controller's TLS identity, or None if the members don't use TLS."""
         self.has_tls = identity is not None
         self._identity = identity
         self._clients: dict[int, MemberClient] = {}
         self._threads = ThreadPoolExecutor(2 * MAX_MEMBERS, "members")
 
     def observe(self, members: Collection[int]) -> MemberAnswers:
-        # Without a quorum, an etcd that has just started serves only other members, not clients.
+        # Query the peer port too, because a newly started etcd serves no clients until it has a quorum.
         by_peers = self._threads.map(self._cluster_id_of, members)
         by_clients = self._threads.map(self._status_of, members)
         statuses = {member: status for member, status in zip(members, by_clients, strict=True) if status is not None}
         answers = dict(zip(members, by_peers, strict=True))
         cluster_ids = {member: answer for member, answer in answers.items() if isinstance(answer, int)}
         errors = {member: answer for member, answer in answers.items() if isinstance(answer, Exception)}
-        # If the controller's own certificate has expired, no launcher reaches it either, and none has a port to ask.
+        # If the controller's own certificate has expired, count every unreachable member as expired. Waiting launchers
+        # then can't reach the controller, and they have no port on which the controller could query them.
         has_expired = bool(errors) and self._has_expired()
         expired = frozenset(member for member, error in errors.items() if has_expired or is_expiry(error))
         quorums = (self._quorum_facts(member, statuses) for member, status in statuses.items() if status.leader)
         return MemberAnswers(cluster_ids, statuses, next(filter(None, quorums), None), expired)
 
     def change_membership(self, change: MembershipChange, facts: Facts) -> bool:
-        """Change etcd's list. Returns whether the list differs now from the one in `facts`, or may differ.
+        """Apply a membership change. Returns whether etcd's member list may now differ from the list in `facts`.
 
-        If it differs already, nothing is done. Otherwise, two controllers could make one change each, and the record
-        would contain neither. By such a record, members could seem to be no quorum although they still are one.
+        If the lists already differ, the change is skipped. Otherwise, two controllers could make one change each, and
+        the record would contain neither. That record could suggest that the quorum is lost while it still exists.
         """
         _log.info("asking etcd for %s", change)
         leader = facts.leader
@@ -93,7 +95,7 @@ class Members:
                         if listed.is_voter and listed.is_healthy and listed.id != member_id
                     ]
                     if member_id == facts.quorum.leader_id and successors:
-                        # Without this, an election would take more than a second.
+                        # Transfer the leadership first, because an election would take more than a second.
                         client.move_leader(successors[0])
                     client.remove(member_id)
                 case Add(member):
@@ -130,7 +132,7 @@ class Members:
             return is_expiry(error)
 
     def _cluster_id_of(self, member: int) -> int | Exception:
-        """Return the ID of a member's cluster, as its peer port reports it, or the reason why it does not."""
+        """Return the cluster ID that a member reports on its peer port, or the exception if the request fails."""
         url = url_of(member_name(member), PEER_PORT, tls=self.has_tls)
         try:
             with web.send(Request(f"{url}/members"), _TIMEOUT, self._identity) as response:
@@ -145,7 +147,7 @@ class Members:
             epoch = client.epoch()
         except EtcdError:
             return None
-        # Members of other clusters are left out, such as one that is back from an earlier epoch.
+        # Ignore members of other clusters, such as a member that has come back with data from an earlier epoch.
         own_statuses = {each.member: each for each in statuses.values() if each.cluster == listed.header.cluster_id}
         return QuorumFacts(
             epoch=epoch,

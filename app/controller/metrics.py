@@ -15,7 +15,7 @@ _SIZE_DESCRIPTIONS = {
 
 
 class Metrics:
-    """The metrics of the controller. Safe for use by many threads."""
+    """The controller's metrics. Thread-safe."""
 
     def __init__(self) -> None:
         self.registry = CollectorRegistry()
@@ -41,8 +41,8 @@ class Metrics:
             "controller_etcd_ends", "Failures of members' etcds, by reason.", ["reason"], registry=self.registry
         )
         self._counted_failures: dict[int, tuple[str, str]] = {}
-        # Before the first decision, it is unknown whether there is a quorum, and 0 would mean that there is none. The
-        # counter of decisions begins at 0, so that an alert notices if none are made.
+        # The quorum gauge starts as NaN, because 0 would claim that there is no quorum before the controller has
+        # checked. The decision counter starts at 0, so that an alert can fire if no decision is ever made.
         self._quorum.set(math.nan)
         self._decisions.labels(Rule.ALL_WELL)
 
@@ -68,7 +68,7 @@ class Metrics:
         self._alarms.labels("CORRUPT").set(len(quorum.corrupt))
         self._alarms.labels("NOSPACE").set(len(quorum.no_space))
         for name, gauge in self._sizes.items():
-            gauge.clear()  # the values of removed members may be wrong by now
+            gauge.clear()  # drop the stale series of removed members
             for listed in quorum.listed_members:
                 if listed.sizes is not None:
                     gauge.labels(f"etcd-{listed.member}").set(getattr(listed.sizes, name))

@@ -1,4 +1,4 @@
-"""The observation that precedes each decision: it asks Kubernetes, the members and backup, and collects the facts."""
+"""The observation before each decision: it collects facts from Kubernetes, the members and the backup service."""
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
@@ -19,16 +19,16 @@ from controller.record import Record
 from member.addresses import MAX_MEMBERS
 from member.messages import DataVersion, Report
 
-# Seconds for which the next epoch waits for a member that has stopped answering. The member may only be restarting, or
-# looking up how new its data are.
+# The next epoch waits this many seconds for a member that has stopped answering. The member may only be restarting, or
+# reading the revision of its data.
 MEMBER_TIMEOUT = 60.0
 
-# Returns None if backup does not answer.
+# A function that queries the backup service, and returns None if the service does not answer.
 ObserveBackup = Callable[[Record], BackupFacts | None]
 
 
 class Observer:
-    """Collects facts, and remembers when each member last answered, and what backup last said about its bucket."""
+    """Collects facts. It remembers when each member last answered, and the bucket's last known state."""
 
     def __init__(
         self, kubernetes: KubernetesApi, members: Members, observe_backup: ObserveBackup, clock: Callable[[], float]
@@ -43,12 +43,12 @@ class Observer:
     def observe(self, record: Record, reports: Mapping[int, Report], stopping_pods: Mapping[int, str]) -> Facts:
         """Return the facts. Raises UnavailableError.
 
-        `reports` are those of the members that wait for an order, and `stopping_pods` the UIDs of the pods that ask
-        whether they may stop.
+        `reports` come from the members that wait for an order. `stopping_pods` has the UIDs of the pods that have asked
+        for permission to stop.
         """
         kubernetes = self._kubernetes.observe(record.size or MAX_MEMBERS)
         cluster_ids, statuses, quorum, expired = self._members.observe(kubernetes.pod_uids)
-        # Of a member's facts, the later ones take precedence.
+        # If several sources have facts about the same member, the last source wins.
         members = (
             _members_without_volume(record, kubernetes)
             | _waiting_members(reports, kubernetes)
@@ -71,18 +71,19 @@ class Observer:
         )
 
     def _backup_facts(self, record: Record, quorum: QuorumFacts | None) -> BackupFacts | None:
-        """Ask backup if a snapshot may be needed. While a quorum answers, only a manual request needs one."""
+        """Query the backup service only when a snapshot may be needed: without a quorum, or during a manual request."""
         if quorum is not None and record.open_request is None:
             self._last_bucket = BucketFacts()
             return None
         backup = self._observe_backup(record)
         if backup is not None:
-            # Otherwise, a single late answer would let the members start in spite of another history.
+            # Remember the bucket's state. Otherwise, a single timeout would let the members start although the bucket
+            # has another history.
             self._last_bucket = replace(backup.bucket, problem="", is_readable=False, is_awaited=False)
         return backup
 
     def _recently_answered(self, answering: Collection[int]) -> frozenset[int]:
-        """Note which members answer now, and return the others that did within MEMBER_TIMEOUT."""
+        """Record which members answer now, and return the other members that answered within MEMBER_TIMEOUT."""
         now = self._clock()
         self._last_answers |= dict.fromkeys(answering, now)
         recent = frozenset(member for member, time in self._last_answers.items() if now - time < MEMBER_TIMEOUT)
@@ -90,7 +91,7 @@ class Observer:
 
 
 def _members_without_volume(record: Record, kubernetes: KubernetesFacts) -> dict[int, MemberFacts]:
-    """Return the members that have no data, as Kubernetes shows even if they don't answer."""
+    """Return the members that have no volume according to Kubernetes. They have no data, even if they don't answer."""
     with_volume = {member for member, claim in kubernetes.claims.items() if claim.has_volume}
     expected = {*range(kubernetes.members_wanted), *record.voters, *kubernetes.pod_uids}
     return dict.fromkeys(expected - with_volume, WITHOUT_VOLUME)
@@ -115,7 +116,7 @@ def _waiting_members(reports: Mapping[int, Report], kubernetes: KubernetesFacts)
 def _running_members(
     cluster_ids: Mapping[int, int], record: Record, quorum: QuorumFacts | None, kubernetes: KubernetesFacts
 ) -> dict[int, MemberFacts]:
-    """Return the members whose etcd runs. Data of an unknown cluster count as those of epoch 0, the oldest."""
+    """Return the members whose etcd is running. Data from an unknown cluster is assigned to epoch 0, the oldest."""
     epochs = {record.cluster_id: record.epoch} | ({quorum.cluster_id: quorum.epoch} if quorum else {})
     return {
         member: MemberFacts(pod_uid, data=DataVersion(epochs.get(cluster_ids[member], 0)))

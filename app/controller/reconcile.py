@@ -1,4 +1,4 @@
-"""The decision while a quorum answers: etcd gets exactly the members that are wanted, and each of them gets data."""
+"""The controller's decision while etcd has a quorum: converge on the configured members, and give each one data."""
 
 from collections.abc import Iterator, Set
 from dataclasses import replace
@@ -28,11 +28,12 @@ def reconcile(record: Record, facts: Facts, quorum: QuorumFacts) -> Decision:
     """Return the next step for each member."""
     listed_numbers = tuple(listed.member for listed in quorum.listed_members if listed.member is not None)
     unstarted = [listed for listed in quorum.listed_members if listed.is_unstarted]
-    # A member that joins must know the whole list, and waits for all others that are starting. So one joins at a time.
+    # Members join one at a time, because a joining member needs the complete member list, and waits for all other
+    # members that are starting.
     is_joining = any(listed.member not in facts.waiting for listed in unstarted)
     joining_id = unstarted[0].id if unstarted and not is_joining else 0
-    # Members with wrong data are removed first. Otherwise, if fewer members are wanted, only those could be left. The
-    # leader is removed last, because nothing is counted until there is a new one.
+    # Remove corrupt members first. Otherwise, a scale-down could leave only corrupt members. Remove the leader last,
+    # because counting stops until there is a new leader.
     ordered = sorted(
         quorum.listed_members, key=lambda listed: (listed.id not in quorum.corrupt, listed.id == quorum.leader_id)
     )
@@ -78,7 +79,10 @@ def reconcile(record: Record, facts: Facts, quorum: QuorumFacts) -> Decision:
 def _step_for_listed(
     listed: ListedMember, facts: Facts, quorum: QuorumFacts, join_members: tuple[int, ...]
 ) -> MembershipChange | Order | KubernetesAction | None:
-    """Return the next step for a listed member. `join_members`: all that are listed, if it is its turn to join."""
+    """Return the next step for a member that is in etcd's member list.
+
+    `join_members` has the numbers of all listed members if it is this member's turn to join, and is empty otherwise.
+    """
     member, kubernetes = listed.member, facts.kubernetes
     if member is None or member >= kubernetes.members_wanted:
         return Remove(listed.id)
@@ -87,7 +91,7 @@ def _step_for_listed(
     if member in kubernetes.crashing or listed.id in quorum.corrupt or not (has_data or listed.is_unstarted):
         return Remove(listed.id)
     if member in facts.waiting and PREVIOUS_ETCD <= facts.members[member].etcd_version < quorum.min_etcd_version:
-        return Remove(listed.id)  # the others can downgrade only while no listed member is missing
+        return Remove(listed.id)  # the cluster can downgrade only while all listed members are running
     if member in facts.waiting and not listed.is_unstarted:
         return Start()
     if member in facts.waiting:
@@ -102,18 +106,19 @@ def _step_for_listed(
 def _step_for_missing(
     member: int, facts: Facts, quorum: QuorumFacts, is_joining: bool
 ) -> MembershipChange | Order | KubernetesAction | None:
-    """Return the next step for a member that is wanted, but not listed."""
+    """Return the next step for a configured member that is not in etcd's member list."""
     if member in facts.waiting:
         if facts.members[member].etcd_version < quorum.min_etcd_version:
-            return None  # its etcd could not read the data
+            return None  # the member's etcd version is too old to read the data
         if facts.members[member].data is not None:
-            # If the controller stops answering, this member starts with its old data. Their cluster could then have a
-            # quorum again, and other members could join it, because etcd joins the cluster of the first member that
-            # answers.
+            # Set the old data aside first, because the member would start with it if the controller stopped answering.
+            # The old cluster could then regain a quorum, and other members could join that cluster by mistake, because
+            # etcd joins the cluster of the first member that answers.
             return SetAside()
         return None if is_joining else Add(member)
     member_facts = facts.members.get(member)
-    # A pod that has never started, for example because no node has room for it, stays. A new one would wait, too.
+    # Don't delete a pod that has never started, for example because no node has capacity for it. Its replacement would
+    # be stuck as well.
     if member in facts.kubernetes.crashing or (member_facts is not None and member_facts.has_volume):
         return DeletePod(member, facts.kubernetes.pod_uids[member])  # the new pod will ask the controller for an order
     return None
@@ -126,8 +131,8 @@ def _updated_record(record: Record, kubernetes: KubernetesFacts, quorum: QuorumF
         listed.member for listed in quorum.listed_members if listed.is_voter and listed.member is not None
     )
     learners = {listed.member for listed in quorum.listed_members if not listed.is_voter}
-    # A voter gets data on another claim only after it was removed and added again, as a learner. Until then, the record
-    # keeps its first claim.
+    # Keep each voter's recorded claim. A voter legitimately gets data on a new claim only by being removed and added
+    # again as a learner, and that drops its entry.
     present_claim_uids = {member: claim.uid for member, claim in kubernetes.claims.items() if member in voters}
     claim_uids = present_claim_uids | dict(record.claim_uids)
     return replace(
@@ -144,10 +149,10 @@ def _updated_record(record: Record, kubernetes: KubernetesFacts, quorum: QuorumF
 
 
 def _scaling_actions(kubernetes: KubernetesFacts, listed_numbers: Set[int]) -> tuple[KubernetesAction, ...]:
-    """Return the actions that adapt the pods to the members.
+    """Return the actions that scale the StatefulSet to fit the members, and that delete unused volume claims.
 
-    Pods are added before their members, and removed after them. Volumes are deleted last. If a person has scaled the
-    StatefulSet to 0, it stays so.
+    A pod is created before its member is added, and deleted after its member is removed. Volumes are deleted last. A
+    StatefulSet that an operator has scaled to 0 stays at 0.
     """
     needed = max([kubernetes.members_wanted, *(member + 1 for member in listed_numbers)])
     if kubernetes.replicas not in (0, needed):

@@ -1,6 +1,6 @@
-"""The record: what the next controller must know, and the manual request.
+"""The record: the state that must survive a controller restart, and the manual request.
 
-It is stored in the ConfigMap `etcd-cluster`. People write only the key `request`.
+The record is stored in the ConfigMap `etcd-cluster`. Operators write only the key `request`.
 """
 
 import json
@@ -13,24 +13,25 @@ from service import versions
 
 
 class RecordError(Exception):
-    """The record can't be read. The text says which key is wrong, and why."""
+    """The record can't be parsed. The message says which key is invalid, and why."""
 
 
 class Wish(StrEnum):
     CONTINUE = "continue"  # a new epoch from the newest data
-    SNAPSHOT = "snapshot"  # a new epoch from this snapshot
-    MEMBER = "member"  # a new epoch from this member's data
+    SNAPSHOT = "snapshot"  # a new epoch from the snapshot that the request names
+    MEMBER = "member"  # a new epoch from the data of the member that the request names
     EMPTY = "empty"  # a new epoch without data
-    REPLACE = "replace"  # this member's volume is permanently lost, with its node
+    REPLACE = "replace"  # replace the named member, whose node and volume are permanently lost
 
 
 @dataclass(frozen=True)
 class ManualRequest:
     id: str  # unique among all requests
     wish: Wish
-    snapshot: str = ""  # its name, for SNAPSHOT
+    snapshot: str = ""  # the snapshot's name, for SNAPSHOT
     member: int = -1  # for MEMBER and REPLACE
-    back: bool = False  # whether the count goes back to these data; otherwise, replicas add what they remember
+    # Whether to roll the count back to the restored data. Otherwise, replicas add the increments that they remember.
+    back: bool = False
 
 
 HOLDING = "holding"
@@ -43,21 +44,22 @@ class RequestProgress:
 
     request_id: str = ""
     state: str = DONE  # or HOLDING
-    requested_in_epoch: int = 0  # the epoch at that time; any later one fulfills it
-    claim_uid: str = ""  # of the claim to delete, for REPLACE
+    requested_in_epoch: int = 0  # the epoch when the request was made; any later epoch fulfills the request
+    claim_uid: str = ""  # the UID of the volume claim to delete, for REPLACE
 
 
 @dataclass(frozen=True)
 class Record:
-    epoch: int = 0  # 0: there is none
+    epoch: int = 0  # 0 if no epoch has begun yet
     cluster_id: int = 0
-    voters: frozenset[int] = frozenset()  # the members that voted when a quorum answered last
-    seed_pod_uid: str = ""  # of the member that was ordered to begin the epoch, until a quorum answers
-    size: int = 0  # how many members may have a pod or a volume; 0: unknown
-    request: ManualRequest | None = None  # the last one, unless it was withdrawn
+    voters: frozenset[int] = frozenset()  # the voting members when etcd last had a quorum
+    seed_pod_uid: str = ""  # the pod that was ordered to begin the epoch; cleared once the epoch has a quorum
+    size: int = 0  # how many members may have a pod or a volume, or 0 if unknown
+    request: ManualRequest | None = None  # the last manual request, unless it was withdrawn
     progress: RequestProgress = RequestProgress()
-    min_etcd_version: tuple[int, ...] = ()  # the oldest that could read the data then; (): unknown
-    # The UID of the claim on which each voter, or removed voter, got its data. Data on another claim are a copy.
+    min_etcd_version: tuple[int, ...] = ()  # the oldest etcd version that can read the data, or () if unknown
+    # For each current or removed voter, the UID of the volume claim on which it got its data. Data on any other claim
+    # must have been restored from a copy.
     claim_uids: Mapping[int, str] = field(default_factory=dict)
 
     @property
@@ -70,23 +72,24 @@ class Record:
 
 _CURRENT_FORMAT = "2"
 
-# What people type to withdraw a request.
+# The command that operators run to withdraw a request.
 WITHDRAW_COMMAND = """kubectl patch configmap etcd-cluster --type=merge --patch='{"data":{"request":null}}'"""
 
 
 def encode_record(record: Record, writer: str) -> dict[str, str]:
-    """Return the ConfigMap's data. `writer`: which controller writes them, and when."""
+    """Return the ConfigMap's data. `writer` identifies the controller and the time of the write."""
     data = {
         "format": _CURRENT_FORMAT,
         "epoch": str(record.epoch),
         "cluster": f"{record.cluster_id:x}",
         "voters": " ".join(map(str, sorted(record.voters))),
-        # Earlier releases drop this key before they act, so it is never out of date after them.
+        # Controllers of earlier releases delete this key before they act, so they never leave a stale value behind.
         "claims": json.dumps(record.claim_uids, sort_keys=True),
         "seed": record.seed_pod_uid,
         "members": str(record.size),
         "etcd": versions.format_version(record.min_etcd_version),
-        "step": json.dumps([record.progress.request_id, record.progress.state]),  # people read it
+        # Operators read this key to follow a request's progress.
+        "step": json.dumps([record.progress.request_id, record.progress.state]),
         "since": json.dumps([record.progress.requested_in_epoch, record.progress.claim_uid]),
         "controller": writer,
     }
@@ -125,7 +128,7 @@ def _parse_format_2(data: Mapping[str, str]) -> dict[str, Any]:
 
 
 def _parse_format_1(data: Mapping[str, str]) -> dict[str, Any]:
-    """Read format 1. A request that was not done starts again from the beginning."""
+    """Parse format 1. An unfinished request restarts from the beginning."""
     step = json.loads(data.get("step", "[]"))
     fields: dict[str, Any] = {"progress": RequestProgress(*step) if step[1:] == [DONE] else RequestProgress()}
     if data.get("cluster"):
@@ -139,7 +142,7 @@ def _parse_format_1(data: Mapping[str, str]) -> dict[str, Any]:
 
 
 def _parse_request(content: dict[str, Any]) -> ManualRequest:
-    """Read a request. People may write it by hand, so keys that are missing get their defaults."""
+    """Parse a request. Operators may write requests by hand, so missing keys get default values."""
     wish = Wish(content["wish"])
     request = ManualRequest(**{"back": wish in (Wish.SNAPSHOT, Wish.EMPTY), **content, "wish": wish})
     if not (isinstance(request.id, str) and request.id):

@@ -1,24 +1,25 @@
-"""Rules that keep the quorum while the members' pods are replaced.
+"""Rules that preserve the quorum while the members' pods are replaced.
 
-- The controller updates the members, one at a time. Kubernetes knows nothing of quorums, and so updates none: the
-  StatefulSet's strategy is `OnDelete`.
-- People and `kubectl drain` delete pods, too. So if the quorum needs a member that is asked to stop, this member serves
-  until another one is back.
+- The controller updates the members, one at a time. Kubernetes is unaware of the quorum, so the StatefulSet's update
+  strategy is `OnDelete`.
+- Operators and `kubectl drain` delete pods, too. If the quorum needs a member whose pod is being deleted, that member
+  keeps serving until another member is back.
 """
 
 from collections.abc import Collection
 
 from controller.facts import Facts
 
-# Seconds that a member that is down gets to stop. It serves nobody, but it may hang, and is killed after this time.
+# Grace period for a member that is down, in seconds. Such a member serves no clients, but it may hang until it is
+# killed.
 GRACE_SECONDS = 10
 
 
 def member_to_update(facts: Facts, starting: Collection[int]) -> int | None:
-    """Return the member whose pod an update replaces now, or None if none is outdated, or if the update has to wait.
+    """Return the member whose pod to replace next, or None if no pod is outdated or the update has to wait.
 
-    `starting` are the members that get an order now. Whether a member on a lost node still serves is unknown, so it is
-    neither replaced nor waited for.
+    `starting` has the members that get an order in this pass. A member on a lost node is neither replaced nor waited
+    for, because it is unknown whether that member still serves.
     """
     rollout, serving = facts.kubernetes.rollout, facts.serving
     members = set(range(facts.kubernetes.replicas)) - rollout.on_lost_nodes
@@ -27,29 +28,30 @@ def member_to_update(facts: Facts, starting: Collection[int]) -> int | None:
     if stopping - serving or not all(_works(member, facts, starting) for member in updated):
         return None  # the update itself may be at fault, and must not spread
 
-    # Members that are down come first. That costs nothing, and the update may repair them.
+    # Update the members that are down first. That costs no availability, and the update may repair them.
     if down := outdated - facts.may_serve:
         return min(down)
 
     if stopping or updated - (serving & rollout.ready) or facts.voter_count != facts.kubernetes.members_wanted:
         return None
     staying = serving - rollout.terminating
-    # A member that is ready but does not serve may hang. It is left until it counts as down, and is killed sooner.
+    # Skip a member that is ready but not serving, because it may be hanging. Once it counts as down, it is replaced
+    # with the shorter grace period.
     spare = [member for member in outdated & serving if facts.voter_count == 1 or _is_quorum(staying - {member}, facts)]
-    # The leader comes last, so that etcd gets a new leader only once.
+    # Update the leader last, so that the leadership changes only once.
     return min(spare, key=lambda member: (member == facts.leader, member), default=None)
 
 
 def members_allowed_to_stop(facts: Facts) -> frozenset[int]:
-    """Return the members that ask to stop and may, as the others are a quorum without them, or as they serve nobody.
+    """Return the members that have asked to stop and may do so, because the quorum does not need them or they are down.
 
-    A member that may stop does not count for the quorum any more, even while it still serves.
+    Once a member is allowed to stop, it no longer counts toward the quorum, even while it still serves.
     """
     asking, ready = facts.asking_to_stop, facts.kubernetes.rollout.ready
     if facts.kubernetes.replicas == 0 or facts.kubernetes.members_wanted == 1:
-        return asking  # no other member will take over, however long they wait
+        return asking  # waiting is pointless, because no other member will take over
     if facts.quorum is None:
-        return asking - ready  # ready members were a quorum a moment ago, and may only be electing a leader
+        return asking - ready  # the ready members had a quorum a moment ago, and may only be electing a leader
     serving = facts.serving - (facts.kubernetes.rollout.terminating - asking)
     allowed = set()
     for member in sorted(asking):
@@ -60,9 +62,9 @@ def members_allowed_to_stop(facts: Facts) -> frozenset[int]:
 
 
 def _works(member: int, facts: Facts, starting: Collection[int]) -> bool:
-    """Return whether a member works as well as it can without the others, which may all be down.
+    """Return whether a member works, as far as that can be judged while all other members may be down.
 
-    It does if its etcd runs, or if it has never failed and only waits for data.
+    A member works if its etcd is running, or if it has never failed and is only waiting for data.
     """
     member_facts = facts.members.get(member)
     if member_facts is None or not member_facts.has_volume:

@@ -1,4 +1,4 @@
-"""The settings of the controller."""
+"""The controller's settings."""
 
 from dataclasses import dataclass
 

@@ -1,4 +1,4 @@
-"""etcd's users, and what they may do. A user has no password. Its name is the common name of its certificate.
+"""etcd's users and their permissions. Users have no passwords: etcd identifies them by their certificate's common name.
 
 Source: https://etcd.io/docs/v3.6/op-guide/authentication/rbac/
 """
@@ -14,8 +14,8 @@ from etcd.errors import EtcdRefusedError
 from etcd.operations import prefix_request
 from service.tls import BACKUP_ROLE, CONTROLLER_ROLE, COUNTER_ROLE, MEMBER_ROLE
 
-# etcd's own name for the role that may do everything. Backup needs it for snapshots, and the controller to change the
-# members.
+# etcd's built-in role with all permissions. The backup service needs it for snapshots, and the controller needs it for
+# membership changes.
 _ROOT = "root"
 _ROLES = {MEMBER_ROLE: _ROOT, BACKUP_ROLE: _ROOT, CONTROLLER_ROLE: _ROOT, COUNTER_ROLE: COUNTER_ROLE}
 
@@ -24,7 +24,7 @@ _PREFIXES = (
     keys.RECEIPT_PREFIX,
     keys.RESULT_PREFIX,
     keys.VIEW_PREFIX,
-    # Of format 1, whose count is migrated.
+    # Prefixes of storage format 1, which replicas need in order to migrate the count.
     b"c/",
     b"o/",
 )
@@ -32,9 +32,9 @@ _KEYS = (keys.AGES, keys.EPOCH, b"count-epoch")
 
 
 def set_up_users(auth: rpc.AuthStub) -> None:
-    """Have etcd accept only its users, and let counters do only what they need. Existing users and roles stay.
+    """Enable authentication, and give replicas only the permissions they need. Existing users and roles are kept.
 
-    Meanwhile, no client with a certificate is refused. Raises EtcdError.
+    No client with a certificate is rejected during the setup. Raises EtcdError.
     """
     missing = _missing_permissions(auth)
     for role in (_ROOT, COUNTER_ROLE):
@@ -50,7 +50,7 @@ def set_up_users(auth: rpc.AuthStub) -> None:
 
 
 def _missing_permissions(auth: rpc.AuthStub) -> list[Permission]:
-    """Return the permissions for their own keys that counters don't have yet, or not any more."""
+    """Return the key permissions that the counter role needs, but does not currently have."""
     ranges = [prefix_request(prefix) for prefix in _PREFIXES]
     wanted = [
         *(Permission(permType=Permission.READWRITE, key=each.key, range_end=each.range_end) for each in ranges),

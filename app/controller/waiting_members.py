@@ -7,8 +7,8 @@ from typing import Generic, TypeVar
 
 from member.messages import CONTROLLER_TIMEOUT, Order, Report, Wait
 
-# Seconds that a member waits for an answer until it has to ask again. After CONTROLLER_TIMEOUT, it would act as if
-# there were no controller.
+# The longest time for which a member's request is held open, in seconds. The member then has to retry. This must be
+# less than CONTROLLER_TIMEOUT, after which the member would act as if there were no controller.
 _MAX_WAIT = CONTROLLER_TIMEOUT / 2
 
 _Question = TypeVar("_Question")
@@ -16,15 +16,15 @@ _Answer = TypeVar("_Answer")
 
 
 class _PendingQuestions(Generic[_Question, _Answer]):
-    """The open questions of one kind, at most one of each member. Safe for use by many threads."""
+    """The members' pending requests of one kind, at most one per member. Thread-safe."""
 
     def __init__(self, changed: threading.Condition) -> None:
-        """`changed` is notified of each question."""
+        """`changed` is notified whenever a request arrives."""
         self._changed = changed
         self._pending: dict[int, tuple[_Question, Future[_Answer | None]]] = {}
 
     def ask(self, member: int, question: _Question) -> _Answer | None:
-        """Wait for the answer. Returns None if none came in time, or the member has asked again."""
+        """Wait for the answer. Returns None on timeout, or if the member has sent a newer request."""
         waiting = question, Future[_Answer | None]()
         with self._changed:
             if previous := self._pending.get(member):
@@ -40,12 +40,12 @@ class _PendingQuestions(Generic[_Question, _Answer]):
             return None
 
     def pending(self) -> dict[int, _Question]:
-        """Return the questions that have no answer yet, by member."""
+        """Return the unanswered requests, by member."""
         with self._changed:
             return {member: question for member, (question, _) in self._pending.items()}
 
     def answer(self, questions: Mapping[int, _Question], answers: Mapping[int, _Answer]) -> None:
-        """Answer these questions, unless a member has asked something else since."""
+        """Answer these requests. A request is skipped if its member has sent a different request since."""
         with self._changed:
             for member, question in questions.items():
                 if member in self._pending and self._pending[member][0] == question:
@@ -53,7 +53,7 @@ class _PendingQuestions(Generic[_Question, _Answer]):
 
 
 class WaitingMembers:
-    """All members that wait for the controller. Safe for use by many threads."""
+    """All members that are waiting for the controller. Thread-safe."""
 
     def __init__(self) -> None:
         self._changed = threading.Condition()
@@ -61,12 +61,12 @@ class WaitingMembers:
         self._stops = _PendingQuestions[str, bool](self._changed)
 
     def wait_for_report(self, timeout: float) -> None:
-        """Wait until a member asks something, or for this many seconds."""
+        """Wait until a member has a pending request, but at most `timeout` seconds."""
         with self._changed:
             self._changed.wait_for(lambda: self._starts.pending() or self._stops.pending(), timeout)
 
     def wait_for_order(self, report: Report) -> Order | None:
-        """Wait for the answer to a report. Returns None if none came in time, or the member has asked again."""
+        """Wait for the controller's order. Returns None on timeout, or if the member has sent a newer report."""
         return self._starts.ask(report.member, report)
 
     def reports(self) -> dict[int, Report]:
@@ -78,7 +78,7 @@ class WaitingMembers:
         self._starts.answer(reports, {member: orders.get(member, Wait(reason)) for member in reports})
 
     def wait_for_permission(self, member: int, pod_uid: str) -> bool:
-        """Wait until the member may stop. Returns whether it may; if not, it has to ask again."""
+        """Wait for permission to stop. Returns False if none was given in time, so the member has to retry."""
         return self._stops.ask(member, pod_uid) is True
 
     def asking_to_stop(self) -> dict[int, str]:
@@ -86,5 +86,5 @@ class WaitingMembers:
         return self._stops.pending()
 
     def allow_to_stop(self, pod_uids: Mapping[int, str]) -> None:
-        """Allow these pods to stop, if they still ask for that."""
+        """Allow these pods to stop, if their requests are still pending."""
         self._stops.answer(pod_uids, dict.fromkeys(pod_uids, True))

@@ -1,4 +1,4 @@
-"""The programs that start a member of etcd, and that run before it stops. `controller` decides how each one starts.
+"""An etcd member's launcher and preStop hook. The package `controller` decides how each member starts.
 
-Standard library only, because the member's image has nothing else.
+This package uses only the standard library, because the member's image has no third-party Python packages.
 """

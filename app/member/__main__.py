@@ -14,7 +14,7 @@ _NO_PROXY = {"NO_PROXY": "*", "no_proxy": "*"}
 
 
 def main() -> int:
-    """Replace this process with etcd. Returns only if that fails: 2 if the environment is invalid, else 1."""
+    """Replace this process with etcd. Returns only on failure: 2 if the environment is invalid, otherwise 1."""
     new_parser("member", __doc__, MemberSettings).parse_args()
     # The first process of a container ignores SIGTERM unless it has a handler.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))

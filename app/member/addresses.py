@@ -1,4 +1,4 @@
-"""Members' addresses: names that are made from their numbers, and etcd's ports."""
+"""The members' addresses: host names derived from member numbers, and etcd's ports."""
 
 CLIENT_PORT = 2379
 PEER_PORT = 2380
@@ -9,7 +9,7 @@ MAX_MEMBERS = 7
 
 
 def member_name(number: int) -> str:
-    """Return the name that pod etcd-N has in the cluster."""
+    """Return the etcd member name of the pod etcd-N, which is also the member's host name."""
     return f"etcd{number}"
 
 

@@ -8,14 +8,14 @@ from member.addresses import CLIENT_PORT, MAX_MEMBERS, METRICS_PORT, PEER_PORT, 
 from member.settings import MemberSettings
 from service.tls import CONTROLLER_ROLE, MEMBER_ROLE, Identity, etcd_tls_flags
 
-# The most operations that a member accepts in one transaction. etcd's default of 128 is too few to count the increments
-# of all replicas at once: some would wait, and their clients, too.
+# Maximum number of operations in one transaction. etcd's default of 128 is too low to commit the increments of all
+# replicas at once, so some increments, and their clients, would have to wait.
 MAX_TRANSACTION_OPERATIONS = 500
 
 
 @dataclass(frozen=True)
 class FirstMember:
-    """The only member of a new cluster: its name, its URL for members that join later, and the cluster's token."""
+    """The only member of a new cluster: its name, its peer URL, and the cluster token."""
 
     name: str
     url: str
@@ -33,18 +33,19 @@ class FirstMember:
 
 
 def for_member(member: MemberSettings, *, existing_cluster: Sequence[int] = ()) -> list[str]:
-    """Return the command line of the etcd in a pod, program first.
+    """Return the command line for the etcd in a member's pod, starting with the program name.
 
-    `existing_cluster`: the numbers of all members, this one included, if it joins them and gets its data from them.
+    If the member joins an existing cluster and gets its data from there, `existing_cluster` has the numbers of all
+    members, including this one.
     """
     tls = member.identity is not None
-    # Programs in Go that listen at 0.0.0.0 accept IPv6, too: https://pkg.go.dev/net#Listen
+    # Go programs that listen on 0.0.0.0 also accept IPv6 connections: https://pkg.go.dev/net#Listen
     urls = {
         "listen-client": url_of("0.0.0.0", CLIENT_PORT, tls=tls),
         "advertise-client": url_of(member.name, CLIENT_PORT, tls=tls),
         "listen-peer": url_of("0.0.0.0", PEER_PORT, tls=tls),
         "initial-advertise-peer": url_of(member.name, PEER_PORT, tls=tls),
-        # A separate port, so that probes get an answer however busy the clients' port is.
+        # Probes use a separate port, so that they get a response even when the client port is busy.
         "listen-metrics": url_of("0.0.0.0", METRICS_PORT),
     }
     peer_urls = {
@@ -58,14 +59,14 @@ def for_member(member: MemberSettings, *, existing_cluster: Sequence[int] = ()) 
     if member.identity is not None:
         arguments += [
             *etcd_tls_flags(member.identity),
-            # Nobody uses etcd's HTTP API here, and it would forward all requests with this member's own identity.
+            # The gRPC gateway is unused, and it would forward every request with this member's own identity.
             "--enable-grpc-gateway=false",
             "--tls-min-version=TLS1.3",
             *etcd_tls_flags(member.identity, "peer-"),
-            # The controller asks members for their cluster's ID at this port.
+            # The controller needs the peer port too, to read each member's cluster ID.
             f"--peer-cert-allowed-cn={MEMBER_ROLE},{CONTROLLER_ROLE}",
-            # Otherwise the certificate would have to name the address that a connection comes from. But that is a pod's
-            # address, which no certificate can name.
+            # Otherwise a peer's certificate would have to list the connection's source address. That is a pod IP, which
+            # is not known when the certificate is issued.
             "--peer-skip-client-san-verification=true",
         ]
     return arguments
@@ -74,24 +75,24 @@ def for_member(member: MemberSettings, *, existing_cluster: Sequence[int] = ()) 
 def flags(name: str, data_dir: Path, urls: Mapping[str, str], peer_urls: Mapping[str, str]) -> list[str]:
     """Return the flags that every member has. Source: https://etcd.io/docs/v3.6/op-guide/configuration/
 
-    `urls`: the URL for each flag `--KIND-urls`, by KIND. `peer_urls`: the URLs at which members reach one another, by
-    their names. etcd uses them only as long as it has no data.
+    `urls` maps each KIND to the value of the flag `--KIND-urls`. `peer_urls` maps member names to peer URLs. etcd uses
+    `peer_urls` only while it has no data.
     """
     return [
         f"--name={name}",
         f"--data-dir={data_dir}",
         *(f"--{kind}-urls={url}" for kind, url in urls.items()),
         f"--initial-cluster={','.join(f'{member}={url}' for member, url in peer_urls.items())}",
-        # After a compaction the leader compares all members' data, and raises an alarm CORRUPT for those that differ
-        # from the majority. InitialCorruptCheck would stop a starting member, even if the others are wrong. Source:
-        # server/etcdserver/corrupt.go of etcd 3.6.
+        # After each compaction, the leader compares the hashes of all members' data, and raises a CORRUPT alarm for
+        # members that differ from the majority. InitialCorruptCheck stays off, because it would stop a starting member
+        # even if the other members are the corrupt ones. Source: server/etcdserver/corrupt.go of etcd 3.6.
         "--feature-gates=CompactHashCheck=true",
         # Every five minutes, etcd compacts the revisions that are older than five minutes. By then, all watches have
         # passed them. With a million keys, a compaction takes 8 s of CPU time.
         "--auto-compaction-mode=periodic",
         "--auto-compaction-retention=5m",
-        # After a voter was added, etcd refuses to add others for five seconds. So the controller adds all of them as
-        # learners before it promotes the first.
+        # After a voter has been added, etcd refuses to add members for five seconds. So the controller adds all new
+        # members as learners before it promotes any of them.
         f"--max-learners={MAX_MEMBERS}",
         f"--max-txn-ops={MAX_TRANSACTION_OPERATIONS}",
         # etcd defragments its database when it starts, if that frees at least 64 MB.
@@ -100,7 +101,7 @@ def flags(name: str, data_dir: Path, urls: Mapping[str, str], peer_urls: Mapping
 
 
 def restore(database: Path, data_dir: Path, first_member: FirstMember, revision_bump: int) -> list[str]:
-    """Return the command that makes a data dir from a snapshot, or from a member's database.
+    """Return the command that creates a data dir from a snapshot, or from a member's database.
 
     `revision_bump` is added to the revision. Source: https://etcd.io/docs/v3.6/op-guide/recovery/
     """
@@ -108,15 +109,16 @@ def restore(database: Path, data_dir: Path, first_member: FirstMember, revision_
         *("etcdutl", "snapshot", "restore", str(database), f"--data-dir={data_dir}", *first_member.options),
         # A member's database has no checksum at its end. Snapshots were verified when they were taken and downloaded.
         "--skip-hash-check",
-        # Without this mark, a watch from before the restore would wait forever for revisions that it has missed.
+        # Without --mark-compacted, a watch from before the restore would wait forever for revisions that it has missed.
         *([f"--bump-revision={revision_bump}", "--mark-compacted"] if revision_bump else []),
     ]
 
 
 def standalone(data_dir: Path, first_member: FirstMember, port: int, identity: Identity | None) -> list[str]:
-    """Return the command line of an etcd that only this machine reaches.
+    """Return the command line for an etcd that listens only on localhost.
 
-    With an identity it uses TLS, because otherwise nobody could turn off the authentication that its data may have.
+    With an identity, this etcd uses TLS. The restored data may have authentication enabled, and disabling it requires a
+    client certificate.
     """
     url = url_of("127.0.0.1", port, tls=identity is not None)
     return [
@@ -124,6 +126,6 @@ def standalone(data_dir: Path, first_member: FirstMember, port: int, identity: I
         *(f"--listen-client-urls={url}", f"--advertise-client-urls={url}", "--listen-peer-urls=http://127.0.0.1:0"),
         # Large enough for any journal, and for the largest database that etcd recommends.
         *("--max-txn-ops=10000", "--max-request-bytes=100000000", f"--quota-backend-bytes={8 << 30}"),
-        "--log-level=panic",  # etcd logs even its own regular end as an error
+        "--log-level=panic",  # etcd logs even a normal shutdown as an error
         *(etcd_tls_flags(identity) if identity is not None else []),
     ]

@@ -1,7 +1,7 @@
 """The data dirs on a member's volume. Each has etcd's data, and a marker file that names the epoch of the data.
 
-etcd runs in `data`. The previous data dir is kept as `data.old`. A new one is made as `data.new`, and renamed when it
-is complete. So the other two are never partial, whenever the member is killed.
+etcd runs in `data`. The previous data dir is kept as `data.old`. A new data dir is built as `data.new`, and renamed
+when it is complete. So `data` and `data.old` are never incomplete, no matter when the member is killed.
 """
 
 import json
@@ -24,7 +24,7 @@ _MIN_FREE_BYTES = 64 << 20
 
 
 class DataDir:
-    """A member's data dir, and the previous one, `aside`. All methods raise OSError."""
+    """A member's data dir, and its previous data dir (`aside`). All methods may raise OSError."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -34,14 +34,14 @@ class DataDir:
         return self.path.with_name(f"{self.path.name}.{suffix}")
 
     def remove_leftovers(self) -> None:
-        """Remove what a killed member has left unfinished."""
+        """Remove temporary files and folders that a killed member has left behind."""
         for path in map(self.sibling, _LEFTOVERS):
             if path.is_dir():
                 shutil.rmtree(path)
             path.unlink(missing_ok=True)
 
     def make_new(self) -> Path:
-        """Make an empty data dir, for `activate_new`, and return its path."""
+        """Create an empty `data.new`, which `activate_new` activates later, and return its path."""
         self.remove_leftovers()
         new = self.sibling("new")
         # etcd logs a warning if other users may read its data dir.
@@ -49,7 +49,7 @@ class DataDir:
         return new
 
     def activate_new(self, epoch: int) -> None:
-        """Replace the data dir with the new one, whose data belong to this epoch."""
+        """Replace the data dir with `data.new`, and mark its data as belonging to `epoch`."""
         new = self.sibling("new")
         # The marker is written last, and synced, so a data dir that has one is complete.
         files.write(new / _MARKER, [json.dumps({"epoch": epoch}).encode()])
@@ -58,7 +58,7 @@ class DataDir:
         files.sync_folder(self.path.parent)
 
     def set_aside(self) -> None:
-        """Rename the data dir to `aside`, so that etcd can't start on it. If it has no data, it is removed."""
+        """Rename the data dir to `aside`, so that etcd can't start on it. If the dir has no data, remove it instead."""
         if epoch_of(self.path) is None:
             self._remove(self.path)
         else:
@@ -67,7 +67,7 @@ class DataDir:
             files.sync_folder(self.path.parent)
 
     def ensure_free_space(self) -> bool:
-        """Return whether etcd has enough free space. If it does not, `aside` is removed first to make room."""
+        """Remove `aside` if the volume is full, and return whether etcd then has enough free space."""
         if self._is_full():
             self._remove(self.aside)
         return not self._is_full()
@@ -77,7 +77,7 @@ class DataDir:
         return filesystem.f_bavail * filesystem.f_frsize < _MIN_FREE_BYTES
 
     def _remove(self, folder: Path) -> None:
-        """Remove a folder. It is renamed first, so that a partly removed one can't pass for data."""
+        """Remove a folder. It is renamed first, so that a partly removed folder is never mistaken for a data dir."""
         if files.exists(folder):
             trash = self.sibling("gone")
             if files.exists(trash):
@@ -112,4 +112,4 @@ def epoch_of(data_dir: Path) -> int | None:
         return None
     with suppress(FileNotFoundError, ValueError, KeyError):
         return int(json.loads((data_dir / _MARKER).read_text(encoding="utf-8"))["epoch"])
-    return 0  # without a valid marker, the data count as older than all others
+    return 0  # without a valid marker, the data counts as older than any other data

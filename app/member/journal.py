@@ -1,4 +1,4 @@
-"""The format of backup's journal. Each line has a checksum, and all changes that one revision of etcd made:
+"""The backup journal's format. Each line has a checksum, and all changes of one etcd revision:
 
     CHECKSUM [REVISION, {"KEY": "VALUE", "KEY": null}]
 

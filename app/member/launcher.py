@@ -1,4 +1,4 @@
-"""The start of a member. It reports its data to the controller, and follows orders until etcd may start."""
+"""The member's launcher. It reports the member's data to the controller, and follows orders until etcd may start."""
 
 import errno
 import time
@@ -26,7 +26,7 @@ from service.web import WebError
 
 _RETRY_INTERVAL = 0.2
 
-# The volume or its quota is full. Such an error passes as soon as there is free space.
+# Errors that mean that the volume or its quota is full. They are retried, because they go away once space is freed.
 _FULL_VOLUME_ERRORS = (errno.ENOSPC, errno.EDQUOT)
 
 
@@ -51,13 +51,14 @@ class Launcher:
             except (DataOperationError, WebError, OSError) as error:
                 if isinstance(error, OSError) and error.errno not in _FULL_VOLUME_ERRORS:
                     raise
-                # Try again here. If the process ended, Kubernetes would wait longer before each restart.
+                # Retry within this process. If the process exited, Kubernetes would back off longer before each
+                # restart.
                 self._problem = str(error)
                 self.log(self._problem)
             time.sleep(_RETRY_INTERVAL)
 
     def log(self, text: str) -> None:
-        """Print a text, unless it is the same as the last one."""
+        """Print a message, unless it is the same as the previous message."""
         if text != self._last_text:
             print(text, flush=True)  # `exec` drops buffered output
         self._last_text = text
@@ -67,7 +68,7 @@ class Launcher:
 
         If the controller has not answered for CONTROLLER_TIMEOUT seconds, a member that has data starts etcd on its
         own, so that counting does not depend on the controller. This is safe, because members of a past epoch can't
-        form a quorum. A restore has to stop such a member again, however.
+        form a quorum. The drawback is that a restore has to stop such a member again.
         """
         member, data_dir = self._member, self._data_dir
         data, aside = self._data_version(data_dir.path), self._data_version(data_dir.aside)
@@ -87,7 +88,7 @@ class Launcher:
         return order
 
     def _data_version(self, data_dir: Path) -> DataVersion | None:
-        """Return the version of the data in a data dir, or None if etcd could not start with them."""
+        """Return the version of the data in a data dir, or None if the data dir has no data."""
         epoch = epoch_of(data_dir)
         if epoch is None:
             return None
@@ -95,7 +96,7 @@ class Launcher:
             return DataVersion(epoch, revision_in(data_dir) if self._reports_revisions else UNKNOWN_REVISION)
         except DataOperationError as error:
             self.log(f"{data_dir} can't be read: {error}")
-            # Damaged data count as the oldest of their epoch.
+            # Damaged data gets revision 0, so that it counts as the oldest data of its epoch.
             return DataVersion(epoch, 0 if isinstance(error, BadDataError) else UNKNOWN_REVISION)
 
     def _execute(self, order: Order) -> list[str]:
@@ -110,7 +111,7 @@ class Launcher:
                 self._data_dir.set_aside()
                 self.log("moved the data to data.old, because this member will get other data")
             case Start():
-                # On a full volume, etcd would only fail.
+                # Don't start etcd on a full volume, where it would fail.
                 if not self._data_dir.ensure_free_space():
                     raise OSError(errno.ENOSPC, "its volume is full. etcd starts as soon as 64 MiB are free")
                 return command.for_member(self._member)

@@ -1,26 +1,27 @@
 """The messages between members and the controller. A member reports its data, and gets an order.
 
-Members and the controller may be of different releases, so the names of orders and fields can't change.
+Members and the controller may run different releases, so the names of orders and fields must not change.
 """
 
 import json
 from dataclasses import asdict, dataclass, fields
 
-# Seconds without an answer after which a member acts without the controller. An answer may take seconds, because a
-# NetworkPolicy does not let a new pod out at once, and because the controller also waits for members that are gone.
+# A member acts on its own after this many seconds without a response from the controller. A response may take several
+# seconds, because a NetworkPolicy blocks a new pod's traffic at first, and because the controller's queries to
+# unreachable members have to time out.
 CONTROLLER_TIMEOUT = 10.0
 
-# The member has not read the revision from its data yet, which takes seconds if there are many keys.
+# Means that the member has not read the revision of its data yet. Reading it takes seconds if there are many keys.
 UNKNOWN_REVISION = -1
 
 
 class MessageError(Exception):
-    """A message can't be parsed. The text gives the reason."""
+    """A report or an order can't be parsed. The error message gives the reason."""
 
 
 @dataclass(frozen=True, order=True)
 class DataVersion:
-    """The epoch and the newest revision of some data, such as a snapshot. Newer data compare as larger."""
+    """The epoch and the newest revision of a data dir or snapshot. A newer version compares as greater."""
 
     epoch: int
     revision: int = UNKNOWN_REVISION
@@ -32,10 +33,10 @@ class Report:
 
     member: int  # N of pod etcd-N
     pod: str  # the pod's UID
-    data: DataVersion | None = None  # of its data dir; None: etcd could not start with it
-    aside: DataVersion | None = None  # of the previous data dir, if there is one
+    data: DataVersion | None = None  # the version in the data dir, or None if the data dir has no data
+    aside: DataVersion | None = None  # the version in the previous data dir, if there is one
     trouble: str = ""  # why etcd can't start, or why the last order failed
-    etcd: tuple[int, ...] = ()  # the version of its etcd, such as (3, 7); earlier releases don't report it
+    etcd: tuple[int, ...] = ()  # the member's etcd version, such as (3, 7); earlier releases don't report it
 
 
 # The orders.
@@ -60,7 +61,7 @@ class SetAside:
 
 @dataclass(frozen=True)
 class Join:
-    """Start etcd without data, so that it gets them from the other members. `members` are all, this one included."""
+    """Start etcd without data, and get the data from the cluster. `members` lists all members, including this one."""
 
     epoch: int
     members: tuple[int, ...]
@@ -68,14 +69,14 @@ class Join:
 
 @dataclass(frozen=True)
 class Begin:
-    """Begin an epoch, as its only member."""
+    """Begin an epoch as the only member of a new cluster."""
 
     epoch: int
-    token: str  # random, so that no other cluster has the same
-    source: str  # what it begins with: OWN_DATA, ASIDE_DATA, the name of a snapshot, or "" for nothing
-    data_epoch: int  # of these data; 0: they are not this deployment's
-    bump: int  # added to their revisions, so that no revision is used twice
-    back: bool = False  # whether the count goes back to that of these data, even if replicas know a larger one
+    token: str  # the cluster token; random, so that it is unique
+    source: str  # the initial data: OWN_DATA, ASIDE_DATA, a snapshot name, or "" for no data
+    data_epoch: int  # the epoch of the initial data, or 0 if the data is not from this deployment
+    bump: int  # added to the restored revision, so that no revision is used twice
+    back: bool = False  # whether to roll the count back to the initial data, even if replicas know larger totals
     merge: bool = False  # whether each counter continues from its total in the bucket, if that is larger
 
 
@@ -110,7 +111,7 @@ def encode_order(order: Order) -> bytes:
 def parse_order(text: bytes) -> Order:
     """Parse an order. Raises MessageError.
 
-    Unknown fields are ignored, because the controller may be of a newer release during an update.
+    Unknown fields are ignored, because the controller may run a newer release during an update.
     """
     try:
         name, content = json.loads(text)

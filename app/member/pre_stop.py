@@ -1,7 +1,7 @@
 """A member's preStop hook. Kubernetes runs `python -m member.pre_stop` in the container, and then stops etcd.
 
-The hook waits until the other members are a quorum without this one, which serves meanwhile. If this member is the
-leader, backup then takes a snapshot, which has all increments that were answered.
+The hook waits until the other members form a quorum without this member, which keeps serving in the meantime. If this
+member is the leader, the backup service then takes a snapshot, which contains all acknowledged increments.
 """
 
 import json
@@ -15,10 +15,11 @@ from member.settings import MemberSettings
 from service import web
 from service.environment import parse_environment
 
-# The longest delay in seconds. Meanwhile, the controller replaces a member that is down, and the new one gets its data.
+# Maximum time to delay the stop, in seconds. It gives the controller time to replace a member that is down, and the
+# replacement time to get its data.
 MAX_DELAY = 60
 
-# Seconds that the snapshot may take, so that it does not hold up the stop.
+# Timeout for the snapshot, in seconds, so that the snapshot does not hold up the stop.
 _SNAPSHOT_TIMEOUT = 8
 
 _RETRY_INTERVAL = 0.5
@@ -30,7 +31,7 @@ _LOG = Path("/proc/1/fd/1")
 
 def main() -> None:
     member = parse_environment(MemberSettings, os.environ)
-    # If a step hangs, its alarm ends this program.
+    # If a step hangs, SIGALRM terminates this program.
     signal.alarm(MAX_DELAY + int(CONTROLLER_TIMEOUT))
     _write_to_log(wait_for_permission(member))
     signal.alarm(_SNAPSHOT_TIMEOUT)
@@ -38,7 +39,7 @@ def main() -> None:
 
 
 def wait_for_permission(member: MemberSettings) -> str:
-    """Wait until the controller lets this member stop. Returns the reason for which it stops now."""
+    """Wait for the controller's permission to stop, or for a timeout. Returns why the wait ended, for the log."""
     url = f"{member.controller_url}/members/{member.number}/stop?pod={member.pod_uid}"
     started_at = last_answer_at = time.monotonic()
     while time.monotonic() - started_at < MAX_DELAY:
@@ -54,7 +55,7 @@ def wait_for_permission(member: MemberSettings) -> str:
 
 
 def request_snapshot(member: MemberSettings) -> str:
-    """Have backup take a snapshot if this member is the leader. Returns a text with the result."""
+    """Request a snapshot, which the backup service takes only if this member is the leader. Returns a log message."""
     if not member.backup_url:
         return "no snapshot, there is no backup"
     url = f"{member.backup_url}/snapshots?reason=stop&leader={member.name}"
@@ -67,7 +68,7 @@ def request_snapshot(member: MemberSettings) -> str:
 
 def _write_to_log(text: str) -> None:
     """Write to the container's log."""
-    # Without O_NONBLOCK, a log that nobody reads would hold up the stop.
+    # Without O_NONBLOCK, the write would block the stop if no process reads the log.
     os.write(os.open(_LOG, os.O_WRONLY | os.O_APPEND | os.O_NONBLOCK), f"before stop: {text}\n".encode())
 
 

@@ -1,4 +1,4 @@
-"""A member's settings. The variables don't begin with ETCD_, as etcd takes every such variable for a flag."""
+"""A member's settings. No variable begins with ETCD_, because etcd interprets every such variable as a flag."""
 
 import re
 from dataclasses import dataclass

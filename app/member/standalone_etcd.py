@@ -1,4 +1,4 @@
-"""An etcd that only this machine can reach, so that its data can be read and changed before others see them."""
+"""An etcd that listens only on localhost, used to read and change data before other members or clients see it."""
 
 import base64
 import json
@@ -22,38 +22,39 @@ from member.journal import Changes
 from service import versions
 from service.tls import Identity
 
-# Seconds. With the largest database, a start takes minutes on a slow disk.
+# Timeouts and polling interval, in seconds. With the largest database, etcd takes minutes to start on a slow disk.
 _START_TIMEOUT = 600.0
 _STOP_TIMEOUT = 10.0
 _REQUEST_TIMEOUT = 60.0
 _POLL_INTERVAL = 0.05
 
-# Limits of one transaction: its operations, and the bytes of their keys and values. Larger ones take longer, or etcd
-# refuses them.
+# Limits per transaction: the number of operations, and the total bytes of keys and values. Larger transactions take
+# longer, or etcd rejects them.
 _MAX_OPERATIONS = 1000
 _MAX_BYTES = 10_000_000
 
 
 class DataOperationError(Exception):
-    """An operation on etcd's data failed. The text gives the reason, which need not be the data.
+    """An operation on etcd's data failed. The message gives the reason.
 
-    etcd exits in the same way if its data are damaged, and if there is too little memory.
+    The data is not necessarily at fault: etcd exits in the same way whether its data is damaged or it runs out of
+    memory.
     """
 
 
 class BadDataError(DataOperationError):
-    """The data themselves are damaged or invalid: a program has read them, and says so."""
+    """The data itself is damaged or invalid, according to a program that has read it."""
 
 
 @dataclass(frozen=True)
 class KeyValue:
     key: bytes
     value: bytes
-    mod_revision: int  # the revision that changed the key last
+    mod_revision: int  # the revision in which the key was last modified
 
 
 class StandaloneEtcd:
-    """A client of such an etcd, for its JSON API (https://etcd.io/docs/v3.6/dev-guide/api_grpc_gateway/).
+    """A client for a standalone etcd's JSON API (https://etcd.io/docs/v3.6/dev-guide/api_grpc_gateway/).
 
     All methods raise DataOperationError.
     """
@@ -69,7 +70,7 @@ class StandaloneEtcd:
             )
 
     def disable_auth(self) -> None:
-        """Turn off authentication, because requests to the JSON API don't come from any of etcd's users."""
+        """Disable authentication, because requests to the JSON API are not authenticated as any etcd user."""
         run([*self._etcdctl, "auth", "disable"])
 
     def save_snapshot(self, target: Path) -> None:
@@ -80,13 +81,13 @@ class StandaloneEtcd:
         return next((pair.value for pair in self._read({"key": _encode(key)})), b"")
 
     def read_prefix(self, prefix: str, *, newest: bool = False) -> list[KeyValue]:
-        """Return all keys with this prefix, or with `newest` only the one that was changed last."""
+        """Return all keys with this prefix or, if `newest` is set, only the most recently modified key."""
         return self._read(
             _range(prefix) | ({"limit": 1, "sort_order": "DESCEND", "sort_target": "MOD"} if newest else {})
         )
 
     def scan_prefix(self, prefix: str, page_size: int) -> Iterator[KeyValue]:
-        """Yield all keys with this prefix. Only a page of them is in memory at a time."""
+        """Yield all keys with this prefix. Only one page of keys is in memory at a time."""
         request = _range(prefix) | {"limit": page_size}
         while page := self._read(request):
             yield from page
@@ -120,7 +121,7 @@ class StandaloneEtcd:
         return last_revision
 
     def disarm(self) -> None:
-        """Disarm all alarms. They are part of the data, and as long as there is one, etcd refuses to store anything."""
+        """Disarm all alarms. Alarms are restored along with the data, and etcd rejects writes while any is active."""
         for alarm in self._call("maintenance/alarm", {"action": "GET"}).get("alarms", []):
             self._call("maintenance/alarm", {"action": "DEACTIVATE", **alarm})
 
@@ -139,7 +140,7 @@ class StandaloneEtcd:
         if operations:
             self._call("kv/txn", {"success": operations})
 
-    def _call(self, method: str, request: object) -> Any:  # noqa: ANN401 - of etcd's JSON
+    def _call(self, method: str, request: object) -> Any:  # noqa: ANN401 - etcd's JSON responses are untyped
         try:
             self._connection.request("POST", f"/v3/{method}", json.dumps(request))
             response = self._connection.getresponse()
@@ -153,10 +154,10 @@ class StandaloneEtcd:
 
 @contextmanager
 def run_standalone(data_dir: Path, first_member: FirstMember, identity: Identity | None) -> Iterator[StandaloneEtcd]:
-    """Run an etcd on a data dir during the block. Everybody who can reach it may use it.
+    """Run etcd on a data dir for the duration of the `with` block, with authentication disabled.
 
-    If the data dir is empty, the etcd begins a new cluster. `identity` is that of this process, or None without TLS.
-    Raises DataOperationError if the etcd does not start.
+    If the data dir is empty, etcd creates a new cluster. `identity` is this process's TLS identity, or None without
+    TLS. Raises DataOperationError if etcd does not start.
     """
     with (
         _reserved_port() as port,
@@ -183,7 +184,7 @@ def run_standalone(data_dir: Path, first_member: FirstMember, identity: Identity
 def run(arguments: Iterable[str], error_type: type[DataOperationError] = DataOperationError) -> str:
     """Run a program, and return its output. Raises `error_type` if it fails, and DataOperationError if it is killed."""
     program, *options = arguments
-    # etcdctl refuses a flag if its environment variable is set, too. People who use etcdctl may have set some.
+    # etcdctl rejects a flag if the matching environment variable is also set, and users of etcdctl may have set some.
     environment = {variable: value for variable, value in os.environ.items() if not variable.startswith("ETCDCTL_")}
     result = subprocess.run(
         [program, *options],
@@ -207,12 +208,12 @@ def etcd_version() -> tuple[int, ...]:
 
 
 def revision_of(database: Path) -> int:
-    """Return the newest revision in a snapshot, or in the database of a member that does not run.
+    """Return the newest revision in a snapshot, or in the database of a stopped member.
 
     etcdutl reads the whole file for this. Raises BadDataError if the file is damaged, DataOperationError if etcdutl was
     killed, and OSError.
     """
-    with database.open("rb"):  # otherwise, a file that can't be read would pass for a damaged one
+    with database.open("rb"):  # raises OSError for an unreadable file, which would otherwise be reported as damaged
         status = run(["etcdutl", "snapshot", "status", str(database), "--write-out=json"], BadDataError)
     return int(json.loads(status)["revision"])
 
@@ -234,7 +235,7 @@ def _wait_until_started(process: subprocess.Popen[str], etcd: StandaloneEtcd) ->
 
 
 def _failure_text(program: str, exit_code: int, output: str) -> str:
-    """Return why a program ended. Its log's timestamps are left out, so that the same failure has the same text."""
+    """Return why a program failed. Timestamps are omitted, so that the same failure always gives the same message."""
     if exit_code < 0:
         return f"{program} was killed by signal {-exit_code}"
     lines = output.splitlines() or ["no output"]
@@ -245,10 +246,11 @@ def _failure_text(program: str, exit_code: int, output: str) -> str:
 
 @contextmanager
 def _reserved_port() -> Iterator[int]:
-    """Yield a port at which etcd can listen, and which the system gives to nobody else during the block.
+    """Yield a port for etcd to listen on, and keep the OS from assigning it to another socket during the block.
 
-    A port that is only known to be free may be given away, even to etcd itself, which first asks for any port for its
-    peers. This socket never listens, so SO_REUSEADDR lets etcd share its port. On macOS, their addresses must differ.
+    A free port that is not reserved could be assigned elsewhere, even to etcd's own peer listener, which binds an
+    ephemeral port first. The placeholder socket never listens, so SO_REUSEADDR lets etcd bind the same port. On macOS,
+    the two sockets must be bound to different addresses.
     """
     with socket.socket() as placeholder:
         placeholder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

@@ -1,4 +1,4 @@
-"""The real `Controller` in a simulated world. It runs in a greenlet, which stops before each call with an effect."""
+"""The real `Controller` in a simulated world. It runs in a greenlet that yields before each call with a side effect."""
 
 from contextlib import contextmanager
 from types import SimpleNamespace
@@ -9,13 +9,13 @@ from greenlet import getcurrent, greenlet
 from controller.observation import MEMBER_TIMEOUT
 from member.messages import SetAside, Wait
 
-# The next epoch waits for a member that has stopped answering for five passes of the controller.
+# Simulated time per controller pass, chosen so that MEMBER_TIMEOUT expires after five passes.
 SECONDS_PER_PASS = MEMBER_TIMEOUT / 5
 
 
 @contextmanager
 def following(rules):
-    """Have all controllers decide and maintain etcd by these rules, and log nothing."""
+    """Make all controllers use these rules for their decisions and for etcd maintenance, and disable their logging."""
 
     def decide(record, facts, token):
         return getcurrent().note_decision(rules.decide(record, facts, token), facts)
@@ -28,12 +28,13 @@ def following(rules):
 
 
 class ControllerProcess(greenlet):
-    """One controller, and its calls to Kubernetes, etcd, backup and the members. `switch` lets it continue."""
+    """One controller, with fakes for Kubernetes, etcd, the backup service and the members. `switch` resumes it."""
 
     def __init__(self, world):
         super().__init__()
         self.world, self.time = world, 0.0
-        # The whole world is observed at once, when the controller first asks for reports. `None` until then.
+        # The whole world is observed atomically, when the controller first reads the reports in a pass. `observation`
+        # is None until then.
         self.observation, self.is_observation_current = None, False
         self.decision = None
         kubernetes = SimpleNamespace(
@@ -61,7 +62,7 @@ class ControllerProcess(greenlet):
             self.controller.reconcile_once()
 
     def hang(self):
-        """Let other things happen."""
+        """Yield to the simulation, so that other events can happen before the controller continues."""
         self.is_observation_current = False
         self.parent.switch()
 
@@ -99,7 +100,8 @@ class ControllerProcess(greenlet):
         if self.observation is None:
             self.hang()
             self.observation, self.is_observation_current = self.world.observe(), True
-        return self.observation.reports  # also later, because a question stays open for a while after its launcher dies
+        # Later calls get the same reports, because a request stays pending for a while after its launcher dies.
+        return self.observation.reports
 
     def is_waiting(self, number):
         """Return whether the launcher that was observed still waits for its answer."""

@@ -1,4 +1,4 @@
-"""Test the controller with random orders of events. Run `make model`, or
+"""Test the controller with random sequences of events. Run `make model`, or
 
 .venv/bin/python -m tests.app.controller.explore --schedules=100000 --seed=1
 """
@@ -15,7 +15,7 @@ from tests.app.controller.simulation import Rules, ViolationError, run_schedule
 
 
 def explore(seeds, rules=None):
-    """Return the first violation, or None, and how often each event happened."""
+    """Run one schedule per seed. Return the first violation (or None), and how often each event occurred."""
     event_counts = Counter()
     for number, seed in enumerate(seeds, 1):
         try:

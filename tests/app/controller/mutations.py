@@ -1,6 +1,6 @@
 """Mutation tests: if one of the rules is left out, the simulation must find a violation.
 
-`python -m tests.app.controller.mutations` prints which schedules find them, for KNOWN_SCHEDULES.
+`python -m tests.app.controller.mutations` prints a seed that exposes each mutation, in the format of KNOWN_SCHEDULES.
 """
 
 import inspect
@@ -16,7 +16,7 @@ from tests.app.controller import scripts
 from tests.app.controller.explore import explore
 from tests.app.controller.simulation import Rules
 
-# Rules that are flags of `simulation.Rules`.
+# Rules that are disabled through a flag of `simulation.Rules`.
 FLAGS = {
     "the record is written by compare-and-set": "compares_when_writing",
     "etcd's list is changed only if it is still as observed": "compares_lists",
@@ -25,7 +25,7 @@ FLAGS = {
     "a killed program does not mean damaged data": "forgives_kills",
 }
 
-# Rules that are in the source: the module, a part of its source, and what replaces this part.
+# Rules that are disabled by editing the source. Each entry has the module, a source fragment, and its replacement.
 SOURCE_EDITS = {
     "members are observed after the record was read": (
         controller.controller,
@@ -210,8 +210,8 @@ SCRIPTS = {
 }
 FOUND_AT_RANDOM = [rule for rule in [*FLAGS, *SOURCE_EDITS] if rule not in SCRIPTS]
 
-# The seeds of schedules that find the violations. If the simulation changes, other schedules do, and the tests need
-# minutes to find them. Then run this program, and copy its output.
+# For each rule, the seed of a schedule that finds a violation without that rule. When the simulation changes, these
+# seeds stop working, and the tests search for minutes. In that case, run this program, and paste its output here.
 KNOWN_SCHEDULES = {
     "members are observed after the record was read": "1 145716",
     "the record is written by compare-and-set": "1 365",
@@ -281,14 +281,14 @@ KNOWN_SCHEDULES = {
 
 
 def rules_without(rule):
-    """Return the rules without one of them."""
+    """Return the simulation's rules with the given rule disabled."""
     if rule in FLAGS:
         return Rules(**{FLAGS[rule]: False})
     module, original, replacement = SOURCE_EDITS[rule]
     source = inspect.getsource(module)
     assert source.count(original) == 1, f"{module.__name__} does not contain the source of {rule!r} once"
     mutant = ModuleType(module.__name__)
-    with patch.dict(sys.modules, {module.__name__: mutant}):  # dataclasses look up their module there
+    with patch.dict(sys.modules, {module.__name__: mutant}):  # dataclasses look up their module in sys.modules
         exec(compile(source.replace(original, replacement), module.__file__, "exec"), mutant.__dict__)
     if module is maintenance:
         return Rules(maintenance=mutant.Maintenance)
@@ -308,7 +308,7 @@ def rules_without(rule):
 
 
 def find_violation(rule):
-    """Return a schedule's seed and the violation that it finds only without this rule."""
+    """Return the seed of a schedule that fails only when this rule is disabled, and the violation that it finds."""
     mutated_rules = rules_without(rule)
     for seed in (KNOWN_SCHEDULES.get(rule, "1 0"), *(f"1 {number}" for number in range(20_000))):
         violation, _ = explore([seed], mutated_rules)

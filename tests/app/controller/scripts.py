@@ -1,4 +1,4 @@
-"""Orders of events with two controllers that random schedules hit too rarely. Each raises ViolationError, or ends."""
+"""Scripted event sequences that random schedules hit too rarely. A broken invariant raises ViolationError."""
 
 import random
 from collections import Counter
@@ -10,7 +10,7 @@ from tests.app.controller.simulation import EVENTS, World, restore_copies
 
 
 def run_script(script, rules):
-    """Run a script, beginning with five healthy members, and then let both controllers work."""
+    """Run a script on a cluster of five healthy members, and then let both controllers continue."""
     with following(rules), closing(World(random.Random(0), Counter(), rules)) as world:
         assert (world.members_wanted, world.miss_rate, world.is_settled()) == (5, 0, True)
         script(world, *world.controllers)
@@ -30,7 +30,7 @@ def _run_until(process, is_done):
 
 
 def late_change_of_the_list(world, late, other):
-    """Each controller removes a member. Two of the three that would remain miss a restore, but would be a quorum."""
+    """Each controller removes a member. Two of the remaining three members miss a restore, but could form a quorum."""
     world.members_wanted = 1
     _run_until(late, lambda: world.version == 1)
     _run_until(other, lambda: len(world.clusters[0].voters()) == 4)
@@ -41,7 +41,7 @@ def late_change_of_the_list(world, late, other):
 
 
 def late_order_to_begin(world, late, other):
-    """All data are lost. A controller hangs before it delivers its order, and the other one would choose etcd-0."""
+    """All data is lost. One controller hangs before it delivers its Begin order, and the other would choose etcd-0."""
     for member in world.members:
         member.lose_volume()
     world.members[0].is_scheduled = False
@@ -52,7 +52,7 @@ def late_order_to_begin(world, late, other):
 
 
 def old_copy_after_wrong_data(world, controller, _):
-    """etcd-2 has wrong data, and is replaced. Later, etcd-1 gets an old copy of its volume, and is replaced too."""
+    """etcd-2 is corrupt and is replaced. Later, etcd-1's volume is restored from an old copy, so it is replaced too."""
 
     def settle():
         for _ in range(80):

@@ -1,4 +1,4 @@
-"""The part of the simulation that follows etcd's source: elections, replication, and changes of the list of members."""
+"""The part of the simulation that is modeled on etcd's source: elections, replication, and membership changes."""
 
 from collections import Counter
 from dataclasses import dataclass, field, replace
@@ -9,41 +9,44 @@ from controller.facts import ListedMember
 
 @dataclass(eq=False)
 class DataDir:
-    """A member's data: the Raft log of its cluster up to `revision`. `member_id` is the ID that etcd knows it by."""
+    """A member's data: its cluster's Raft log up to `revision`. `member_id` is the member's ID in etcd."""
 
     cluster: "Cluster | None"
     epoch: int
     member_id: int = 0
     revision: int = 0
     is_complete: bool = True
-    is_unusable: bool = False  # whether etcd fails whenever it starts with them
-    is_damaged: bool = False  # whether no epoch can begin with them either
-    is_reported_damaged: bool = False  # whether the launcher calls them damaged
-    is_discarded: bool = False  # whether they were put aside for a manual request
-    is_copy: bool = False  # whether they were restored with their volume
-    corruption: int = 0  # stands for a value that changed on the disk; 0: none has
+    is_unusable: bool = False  # whether etcd fails whenever it starts with this data
+    is_damaged: bool = False  # whether the data can't even be used to begin a new epoch
+    is_reported_damaged: bool = False  # whether the launcher reports the data as damaged
+    is_discarded: bool = False  # whether the data was set aside because of a manual request
+    is_copy: bool = False  # whether the data is on a volume that was restored from a copy
+    corruption: int = 0  # identifies a silently corrupted value on the disk, or is 0 if there is none
     last_compaction: int = 0
-    hashed_compaction: int = 0  # the last one of which etcd knows the hash; 0 after a restart
+    hashed_compaction: int = 0  # the last compaction whose hash etcd knows; 0 after a restart
 
 
 @dataclass(eq=False)
 class Cluster:
-    """One cluster. Its Raft log has the list of members at each revision."""
+    """One etcd cluster. Its Raft log holds the member list at each revision."""
 
     id: int
     epoch: int
     raft_log: list[tuple[ListedMember, ...]]
-    alarms: set[int] = field(default_factory=set)  # CORRUPT: IDs of members that differ; 0: unknown which
+    alarms: set[int] = field(default_factory=set)  # IDs of members with a CORRUPT alarm; 0 if the member is unknown
     compactions: int = 0
-    has_run_on_copy: bool = False  # then Raft promises nothing any more
+    has_run_on_copy: bool = False  # if a member has run on a restored volume, Raft's guarantees no longer hold
     leader: int = 0
-    match_revisions: dict[int, int] = field(default_factory=dict)  # the revisions that the leader knows others to have
+    match_revisions: dict[int, int] = field(default_factory=dict)  # each member's revision, as known to the leader
 
     def voters(self, revision=-1):
         return {listed.id: listed.member for listed in self.raft_log[revision] if listed.is_voter}
 
     def elect(self, data_dirs):
-        """Return the leader's data dir, or None. Members go by their own lists, and don't vote for a shorter log."""
+        """Return the elected leader's data dir, or None if there is no quorum.
+
+        Each candidate uses its own member list, and no member votes for a candidate whose log is shorter than its own.
+        """
         data_dirs = [data_dir for data_dir in data_dirs if data_dir.cluster is self]
         for data_dir in sorted(data_dirs, key=lambda data_dir: -data_dir.revision):
             voters = self.voters(data_dir.revision)
@@ -53,7 +56,7 @@ class Cluster:
         return None
 
     def replicate(self, leader, data_dir):
-        """Give a member all that the leader has. A member without data gets a Raft snapshot."""
+        """Bring a member up to date with the leader. A member without data gets a Raft snapshot."""
         if self.leader != leader.member_id:
             self.leader, self.match_revisions = leader.member_id, {}
         if not data_dir.revision:
@@ -77,7 +80,7 @@ class Cluster:
             )
 
     def list_after(self, change, leader, data_dirs, new_id):
-        """Return the list after a change, or None if etcd refuses it (its "strict reconfig check")."""
+        """Return the member list after a change, or None if etcd's "strict reconfig check" rejects the change."""
         new_list, voters = self.raft_log[leader.revision], self.voters(leader.revision)
         listed_ids, connected = {listed.id for listed in new_list}, {data_dir.member_id for data_dir in data_dirs}
         active, size = len(voters.keys() & connected), len(voters)
@@ -87,7 +90,7 @@ class Cluster:
                     size == 1 or active > (size + 1) // 2
                 )
                 new_list = (*new_list, ListedMember(new_id, member, is_voter=False, is_unstarted=True))
-            case Promote(member_id):  # its log must be nearly as long as the leader's; it may have died since
+            case Promote(member_id):  # the learner must have nearly caught up, but it may have died since
                 self.replicate(leader, leader)
                 is_accepted = (
                     member_id in listed_ids and self.match_revisions.get(member_id, 0) >= 0.9 * leader.revision

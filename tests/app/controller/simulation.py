@@ -1,6 +1,6 @@
-"""A simulation of members, etcd, Kubernetes and backup, with everything that can go wrong.
+"""A simulation of the members, etcd, Kubernetes and the backup service, with fault injection.
 
-The real `Controller` runs in it. A controller may hang at any moment, and there may be two controllers.
+The real `Controller` runs in this simulation. A controller may hang at any moment, and there may be two controllers.
 """
 
 import random
@@ -40,19 +40,19 @@ from tests.app.controller.simulated_etcd import Cluster, DataDir
 SNAPSHOT = "a snapshot"
 MAX_MEMBERS = 5
 
-# What may be wrong with a revision of the members' pods.
+# The possible flaws of a StatefulSet revision, which affect all pods that are created from it.
 NO_ANSWER, ETCD_FAILS, POD_REJECTED = FLAWS = ("its members don't answer", "its etcd fails", "its pods are rejected")
 
-# The side of the network with the members whose certificates have expired, and whose connections are still open.
+# The network partition for members whose certificates have expired, but whose connections to each other are still open.
 EXPIRED_SIDE = -1
 
 
 class ViolationError(Exception):
-    """An invariant is violated. The text says which one."""
+    """An invariant is violated. The message says which one."""
 
 
 class Rules(NamedTuple):
-    """The rules that controllers and launchers follow. A flag that is False leaves one of them out."""
+    """The rules that controllers and launchers follow. Setting a flag to False disables the corresponding rule."""
 
     controller: object = controller
     decide: object = decide
@@ -66,20 +66,20 @@ class Rules(NamedTuple):
 
 
 class Observation(NamedTuple):
-    """The answers that a controller gets from everything it can reach. The mappings are by member."""
+    """The responses that a controller gets from everything it can reach. The mappings are keyed by member number."""
 
     kubernetes: KubernetesFacts
     backup: BackupFacts | None
     answers: MemberAnswers
     reports: dict
     stopping_pods: dict
-    processes: dict  # tell a launcher from the next one in the same pod
+    processes: dict  # process IDs, which distinguish a launcher from its successor in the same pod
 
 
 class Member:
     """A member with its volume and its pod. In the pod, first the launcher runs, then etcd.
 
-    A pod that is being deleted continues until it may stop.
+    A terminating pod keeps running until it is allowed to stop.
     """
 
     def __init__(self, world, number):
@@ -97,12 +97,12 @@ class Member:
         return [data_dir and replace(data_dir, is_copy=True) for data_dir in (self.data_dir, self.aside_dir)]
 
     def restore_volume(self, data_dirs):
-        """Get a new claim, whose volume has what `copy_volume` returned."""
+        """Switch to a new claim, whose volume holds the data dirs that `copy_volume` returned."""
         self.lose_volume()
         self.data_dir, self.aside_dir = data_dirs
 
     def replace_pod(self):
-        """End the pod. A new one replaces it, if the StatefulSet has enough replicas."""
+        """Terminate the pod. A new pod replaces it if the StatefulSet has enough replicas."""
         is_created = self.number < self.world.replicas and self.world.flaws.get(self.world.revision) != POD_REJECTED
         self.pod, self.has_failed = f"pod-{next(self.world.numbers)}" if is_created else "", False
         self.revision, self.is_ready, self.is_terminating, self.may_stop = self.world.revision, False, False, False
@@ -113,7 +113,7 @@ class Member:
         """Restart the pod's container."""
         self.process = next(self.world.numbers)
         self.is_running, self.preparing, self.reports_revisions = False, None, False
-        if self.world.expired_revisions:  # its connections are closed, and only a valid certificate opens new ones
+        if self.world.expired_revisions:  # a restart closes connections, and new ones need a valid certificate
             self.network_side = self.process if self.has_expired() else 0
         if self.data_dir:
             self.data_dir.hashed_compaction = 0
@@ -122,11 +122,11 @@ class Member:
         return bool(self.pod) and self.revision in self.world.expired_revisions
 
     def is_usable(self):
-        """Return whether it has a pod whose launcher works."""
+        """Return whether the member has a pod with a working launcher."""
         return bool(self.pod) and self.world.flaws.get(self.revision) != NO_ANSWER
 
     def fails_to_start(self):
-        """Return whether etcd fails because of the pod's revision, and note the failure."""
+        """Return whether etcd fails because of the pod's revision, and record the failure."""
         self.has_failed = self.world.flaws.get(self.revision) == ETCD_FAILS
         return self.has_failed
 
@@ -177,7 +177,7 @@ class Member:
                 self.begin_epoch(order)
 
     def start_etcd(self):
-        """Start etcd with the data dir. A launcher also does that if the controller does not answer."""
+        """Start etcd with the data dir, either on an order or because the controller does not answer."""
         if self.data_dir and not self.world.rules.starts_without_comparing:
             others = [
                 member.data_dir
@@ -198,7 +198,7 @@ class Member:
         self.data_dir, self.aside_dir = data_dir, self.data_dir or self.aside_dir
 
     def begin_epoch(self, order):
-        """Begin to prepare a data dir, which takes some time."""
+        """Start preparing the data dir of a new epoch. `finish_epoch` completes the preparation in a later step."""
         source = {OWN_DATA: self.data_dir, ASIDE_DATA: self.aside_dir, SNAPSHOT: self.world.backup}.get(order.source)
         if order.source and not source:
             return
@@ -216,13 +216,13 @@ class Member:
 
 @dataclass
 class Bucket:
-    """Backup's copy outside the cluster."""
+    """The bucket, where the backup service keeps a copy of the data outside the cluster."""
 
     data_dir: DataDir | None = None  # the newest data that can be used
     last_epoch: int = 0
     is_readable: bool = True
-    is_read: bool = False  # whether the present backup has read it
-    has_other_history: bool = False  # until an epoch has merged it, or has gone back on purpose
+    is_read: bool = False  # whether the current backup process has read the bucket
+    has_other_history: bool = False  # true until a new epoch merges that history, or deliberately rolls back
 
     def facts(self):
         return BucketFacts(
@@ -238,17 +238,18 @@ class World:
     def __init__(self, rng, event_counts, rules):
         self.rng, self.event_counts, self.rules = rng, event_counts, rules
         self.numbers, self.clusters = count(1), []
-        self.record, self.version, self.requested_epochs = Record(), 0, set()  # by a manual request
+        self.record, self.version, self.requested_epochs = Record(), 0, set()  # the epochs that manual requests began
         self.backup, self.is_backup_answering, self.bucket = None, True, Bucket()
         self.members_wanted = self.replicas = rng.choice([1, 3, 3, 5])
-        self.revision, self.flaws = 1, {}  # of the StatefulSet; the flaws by revision
+        self.revision, self.flaws = 1, {}  # the StatefulSet's revision, and the flaw of each revision
         self.expired_revisions = set()
         self.scale_count = 0
         self.newest_copy = None  # epoch and revision of the newest data on restored volumes, if there are any
-        self.corrupt_member = None  # the only member with wrong data, if no other has lost data since
-        self.all_controllers = []  # also those that hang permanently
+        self.corrupt_member = None  # the only corrupt member, as long as no other member has lost data since
+        self.all_controllers = []  # including the controllers that hang permanently
         self.controllers = [self.new_controller(), self.new_controller()]
-        self.second_controller_share = rng.choice([0, 0.05, 0.5])  # of the passes
+        # Fraction of passes in which either controller may run.
+        self.second_controller_share = rng.choice([0, 0.05, 0.5])
         self.miss_rate = rng.choice([0, 0, 0.2])
         self.members = [Member(self, number) for number in range(MAX_MEMBERS)]
         if rng.random() < 0.8:  # begin with a healthy cluster
@@ -262,7 +263,7 @@ class World:
         return self.all_controllers[-1]
 
     def close(self):
-        """End the controllers. Otherwise, Python never frees their greenlets and the world that they refer to."""
+        """Terminate the controllers. Otherwise, Python never frees their greenlets, or the world that they refer to."""
         for process in self.all_controllers:
             process.throw()
 
@@ -293,7 +294,7 @@ class World:
                 replace(listed, is_healthy=listed.id in healthy and self.rng.random() >= self.miss_rate)
                 for listed in current_list
             )
-            if self.rng.random() >= self.miss_rate:  # otherwise, it is electing a leader
+            if self.rng.random() >= self.miss_rate:  # otherwise, the cluster is electing a leader
                 quorum = QuorumFacts(
                     cluster.epoch, cluster.id, listed_members, leader.member_id, frozenset(cluster.alarms)
                 )
@@ -332,7 +333,10 @@ class World:
         )
 
     def sees_expiry(self, member):
-        """Return whether a controller learns that a member is expired: from its etcd, or from its own certificate."""
+        """Return whether a controller detects that a member's certificate has expired.
+
+        The controller learns this from the member's running etcd, or infers it from its own expired certificate.
+        """
         return member.has_expired() and (member.is_running or self.revision in self.expired_revisions)
 
     def rollout_facts(self):
@@ -364,7 +368,7 @@ class World:
         return is_current
 
     def act(self, action):
-        """Do what Kubernetes does for an action."""
+        """Simulate how Kubernetes carries out an action."""
         match action:
             case Scale():
                 if action.resource_version == str(self.scale_count):
@@ -385,9 +389,9 @@ class World:
                     member.claim = ""
 
     def change_membership(self, change, observed):
-        """Have etcd change its list, by its own rules.
+        """Simulate a membership change, including etcd's own checks.
 
-        Returns whether etcd accepts the change, or has another list than the one that was observed.
+        Returns whether etcd accepts the change, or its member list already differs from the observed list.
         """
         for cluster, leader, data_dirs in self.quorums():
             current_list = cluster.raft_log[leader.revision]
@@ -423,7 +427,7 @@ class World:
     # Invariants
 
     def check_change(self, change, observed, *, has_quorum):
-        """Check a change of etcd's list that was just made."""
+        """Check a membership change that was just applied."""
         listed_by_id = {listed.id: listed for listed in observed.listed_members}
         match change:
             case Promote(member_id) if not has_quorum and not listed_by_id[member_id].is_healthy:
@@ -432,7 +436,10 @@ class World:
                 raise ViolationError("a member with correct data is replaced, and not the one with wrong data")
 
     def check_update(self, decision, facts):
-        """Check the member that a controller updates. Kubernetes or etcd may be wrong about a member, but not both."""
+        """Check the controller's choice of a member to update.
+
+        Either Kubernetes or etcd may be wrong about a member's health, but not both.
+        """
         for deletion in decision.actions:
             if isinstance(deletion, DeletePod) and f"updating etcd-{deletion.member}" in decision.message:
                 member = self.members[deletion.member]
@@ -445,18 +452,18 @@ class World:
                         raise ViolationError("a member that serves gets no time to stop")
 
     def check_advice(self, decision, facts):
-        """Check that nobody is asked to delete a volume because of a certificate."""
+        """Check that the controller never advises deleting a volume because of an expired certificate."""
         for member in facts.expired:
             if "expired" not in decision.message or f"replace-member {member}" in decision.message:
                 raise ViolationError("the controller takes an expired member for a lost one")
 
     def check_copies(self, decision):
-        """Check that no other change of a claim passes for a restored volume."""
+        """Check that the controller reports restored volumes only if volumes really were restored."""
         if "restored from copies" in decision.message and not self.newest_copy:
             raise ViolationError("the controller takes a volume for a restored one")
 
     def check_spreading(self, others, decision, facts):
-        """Check that an update goes on only after it has had its chance to fail."""
+        """Check that an update continues only after the updated members have had a chance to reveal a flaw."""
         flaw = self.flaws.get(self.revision)
         for other in others:
             if other.is_terminating and other.number not in facts.serving:
@@ -466,7 +473,7 @@ class World:
                 raise ViolationError("an update that breaks members continues")
 
     def check_update_of_serving(self, member, others, facts):
-        """Check that clients notice as little as possible of the update of a member that serves."""
+        """Check that updating a serving member disrupts clients as little as possible."""
         if member.is_ready and not member.has_kubelet_contact:
             raise ViolationError("a member is updated whose node can't start its next pod")
         for other in others:
@@ -489,7 +496,7 @@ class World:
             self.check_stop((decision.allowed_to_stop & seem_healthy) - decision.restarted, facts)
 
     def check_stop(self, stopping, facts):
-        """Check that a quorum is left when these members stop, which still serve."""
+        """Check that a quorum remains after these serving members stop."""
         if stopping and not facts.quorum:
             raise ViolationError("a member may stop during an election")
         for cluster, _, data_dirs in self.quorums() if facts.quorum else ():
@@ -560,7 +567,8 @@ class World:
     def quorums(self, network_side=0):
         """Return each cluster that serves, with its leader and the connected data dirs.
 
-        On the controller's side of a network partition, it must have a member that the controller can reach.
+        On the controller's side of a network partition, a cluster counts only if the controller can reach one of its
+        members.
         """
         running = [member for member in self.members if member.is_running and member.network_side == network_side]
         quorums, data_dirs = [], [member.data_dir for member in running]
@@ -573,7 +581,7 @@ class World:
         return quorums
 
     def commit(self, cluster, leader, data_dirs, new_list=None):
-        """Commit a change: the leader and a majority have it from now on, and maybe others."""
+        """Commit a log entry: replicate it to a majority that includes the leader, and at random to other members."""
         if leader.revision < len(cluster.raft_log) - 1 and not cluster.has_run_on_copy:
             raise ViolationError("etcd has lost what a quorum committed")
         voters, votes = cluster.voters(), 0
@@ -585,7 +593,7 @@ class World:
                 votes += data_dir.member_id in voters
 
     def advance(self):
-        """Have members, etcd and Kubernetes continue their work."""
+        """Advance the members, etcd and Kubernetes by one step."""
         for member in self.members:
             if member.preparing:
                 member.finish_epoch()
@@ -601,7 +609,7 @@ class World:
                 if member.is_running and member.network_side == 0 and member.data_dir.cluster is cluster:
                     listed_by_id = {listed.id: listed for listed in cluster.raft_log[-1]}
                     own_entry = listed_by_id.get(member.data_dir.member_id)
-                    if not own_entry:  # it was removed, so etcd ends at each start
+                    if not own_entry:  # the member was removed, so its etcd exits at every start
                         member.data_dir.is_unusable = True
                         member.restart_container()
                     elif own_entry.is_unstarted:
@@ -609,7 +617,7 @@ class World:
                         self.commit(cluster, leader, data_dirs, tuple(new_list.values()))
 
     def replace_pods(self):
-        """End the pods that may stop, and create those that are missing."""
+        """Terminate the pods that are allowed to stop, and create missing pods."""
         served = [
             data_dir for side in (0, EXPIRED_SIDE) for *_, data_dirs in self.quorums(side) for data_dir in data_dirs
         ]
@@ -642,7 +650,7 @@ class World:
             EVENTS[event](self, self.rng.choice(self.members))
 
     def request_epoch(self, wish, *, back=False):
-        """Write a manual request for a new epoch, or withdraw it."""
+        """Write a manual request for a new epoch, or withdraw the request if `wish` is None."""
         names = {"snapshot": SNAPSHOT} if wish is Wish.SNAPSHOT else {}
         request = ManualRequest(str(next(self.numbers)), wish, back=back, **names) if wish else None
         self.write(replace(self.record, request=request))
@@ -724,7 +732,7 @@ def _corrupt_value(world, member):
 
 
 def _kill_seed(world, _):
-    """Kill all etcds that prepare an epoch, as if they ran out of memory. Their launchers ask again."""
+    """Kill every etcd that is preparing an epoch, as if it ran out of memory. Its launcher asks for a new order."""
     for member in world.members:
         if member.preparing:
             _, source = member.preparing
@@ -734,7 +742,7 @@ def _kill_seed(world, _):
 
 
 def _toggle_scheduling(_, member):
-    """Have no node with room for a member's first pod, so that it gets no volume either. Or have room for it again."""
+    """Toggle whether a member's first pod can be scheduled. An unschedulable pod gets no volume either."""
     if member.is_scheduled and not (member.data_dir or member.aside_dir or member.preparing or member.is_node_lost):
         member.replace_pod()
         member.is_scheduled = False
@@ -753,13 +761,13 @@ def _toggle_reachability(_, member):
 def _toggle_node(_, member):
     if member.is_node_lost:
         member.is_node_lost = False
-        member.lose_volume()  # it was replaced by hand
+        member.lose_volume()  # an operator has replaced the node
     else:
         member.is_node_lost, member.is_running, member.preparing = True, False, None
 
 
 def _replace_pods(world, member):
-    """Update the members, maybe to a revision with a flaw, or delete a pod as people do."""
+    """Roll out a new revision, which may have a flaw, or delete a pod as an operator would."""
     if world.rng.random() < 0.6:
         world.update(world.rng.choice(FLAWS) if world.rng.random() < 0.3 else None)
     else:
@@ -803,7 +811,7 @@ def _toggle_bucket(world, _):
 
 
 def _read_bucket(world, _):
-    """Have backup fill its empty volume from the bucket."""
+    """Make the backup service fill its empty volume from the bucket."""
     if world.bucket.is_readable:
         world.backup, world.bucket.is_read = world.backup or world.bucket.data_dir, True
 
@@ -869,10 +877,10 @@ FAULTS = {
     "restore": 0.4,
 }
 
-# After these, a member may be replaced because of its own data.
+# After these events, a member other than the corrupt one may legitimately be replaced.
 DATA_LOSS_EVENTS = ("lose volumes", "damage data", "toggle node", "change size", "empty the record", "restore")
 
-# The help that the cluster gets, one after the other, until it has recovered.
+# Operator interventions, which are tried in this order until the cluster has recovered.
 HELP_STEPS = ("no help", "nodes replaced", "a restore", "an empty restore")
 
 
@@ -900,7 +908,7 @@ def _run_events(world, rng):
 
 
 def _expire_and_renew(world, rng):
-    """Have all certificates of a healthy cluster expire, and have `up` renew them some time later."""
+    """Expire all certificates of a healthy cluster, and renew them some time later, as `pulumi up` would."""
     world.event_counts["expire certificates"] += 1
     world.expired_revisions = {world.revision}
     for member in world.members:
@@ -918,13 +926,13 @@ def _run_some(world, rng, rates, number):
 
 
 def _update_record(world):
-    """Let the controller see the last change of a healthy cluster."""
+    """Run the controller until the record reflects the last change to a healthy cluster."""
     for _ in range(20):
         world.controllers[0].switch()
 
 
 def restore_copies(world, copies):
-    """Give members earlier copies of their volumes. They lose data by that, and so may be replaced."""
+    """Restore the members' volumes from earlier copies. The members lose data, so the controller may replace them."""
     for member, data_dirs in copies.items():
         member.restore_volume(data_dirs)
     world.newest_copy = max((data_dir.epoch, data_dir.revision) for data_dir, _ in copies.values())
@@ -934,7 +942,7 @@ def restore_copies(world, copies):
 def _restore_volumes(world, rng):
     """Copy the volumes of a healthy cluster at different moments, and restore some or all of them later.
 
-    If all are restored, the record and backup's volume may be old copies, too.
+    If all volumes are restored, the record and the snapshot volume may be old copies, too.
     """
     world.event_counts["restore volumes"] += 1
     _update_record(world)
@@ -958,7 +966,7 @@ def _restore_volumes(world, rng):
 
 
 def _lose_everything(world, rng):
-    """Lose all but the bucket, and deploy again. The bucket's newest snapshot may be damaged."""
+    """Lose everything except the bucket, and deploy again. The bucket's newest snapshot may be damaged."""
     world.event_counts["lose everything"] += 1
     [(cluster, leader, _)] = world.quorums()
     world.bucket = Bucket(copy(leader), cluster.epoch + rng.choice([0, 1, 2]), is_readable=rng.random() < 0.5)
@@ -971,9 +979,9 @@ def _lose_everything(world, rng):
 
 
 def _meet_other_history(world, rng):
-    """Stop a healthy cluster, have the count go on elsewhere, and start the cluster's pods again.
+    """Stop a healthy cluster, let another deployment continue the count, and start the cluster's pods again.
 
-    The controller keeps answering, because members start on their own without it.
+    The controller stays reachable throughout, because members would otherwise start on their own.
     """
     world.event_counts["meet another history"] += 1
     _update_record(world)
@@ -993,7 +1001,7 @@ def _meet_other_history(world, rng):
 
 
 def _recover(world, event_counts):
-    if not world.backup:  # otherwise, nothing may wait for the bucket
+    if not world.backup:  # if the backup service has data, recovery must not depend on the bucket
         world.bucket.is_readable = True
         _read_bucket(world, None)
     world.controllers, world.is_backup_answering, world.miss_rate = [world.new_controller()], True, 0

@@ -1,4 +1,4 @@
-"""The controller's decision by examples: its messages, and cases that `test_controller_model.py` seldom reaches."""
+"""Example-based tests of the controller's decision: its messages, and cases that the model test seldom reaches."""
 
 import re
 from dataclasses import replace
@@ -68,11 +68,11 @@ def test_crashing_member_gets_new_data():
     assert decide_on(answering, kubernetes=crashing, quorum=QUORUM).changes == (Remove(101),)
     removed = replace(QUORUM, listed_members=(QUORUM.listed_members[0], QUORUM.listed_members[2]))
     decision = decide_on(answering, kubernetes=crashing, quorum=removed)
-    assert decision.actions == (DeletePod(1, "b"),), "otherwise, it waits for the kubelet's back-off"
+    assert decision.actions == (DeletePod(1, "b"),), "otherwise, the member waits for the kubelet's back-off"
 
 
 def test_corrupt_member_is_removed_before_healthy_ones():
-    """Otherwise, if only one member is wanted, the one with wrong data would be left."""
+    """Otherwise, a scale-down to one member could leave only the corrupt member."""
     corrupt = replace(QUORUM, corrupt=frozenset({QUORUM.leader_id}))
     decision = decide_on(RUNNING, kubernetes=replace(KUBERNETES, members_wanted=1), quorum=corrupt)
     assert decision.changes[0] == Remove(QUORUM.leader_id)
@@ -90,7 +90,7 @@ def test_new_member_is_added_joins_then_votes():
 
 
 def test_crashing_learner_does_not_block_other_members():
-    """For example, because its node can't be reached. Others may join only after it has started."""
+    """A learner may keep crashing, for example on an unreachable node. No other member can join until it is removed."""
     learner = ListedMember(105, 3, is_voter=False, is_unstarted=True)
     added = replace(QUORUM, listed_members=(*QUORUM.listed_members[:2], learner))
     kubernetes = replace(KUBERNETES, members_wanted=4, pod_uids=UIDS | {3: "d"}, crashing=frozenset({3}))
@@ -98,7 +98,7 @@ def test_crashing_learner_does_not_block_other_members():
 
 
 def test_dead_learner_is_not_promoted():
-    """If it were a voter, the single other one would be no quorum any more."""
+    """If the dead learner became a voter, the only other voter would no longer be a quorum."""
     dead_learner = ListedMember(105, 1, is_voter=False, is_healthy=False)
     quorum = replace(QUORUM, listed_members=(QUORUM.listed_members[0], dead_learner))
     assert decide_on({0: RUNNING[0]}, quorum=quorum).changes == ()
@@ -138,7 +138,7 @@ ONE_DOWN = replace(QUORUM, listed_members=(UNHEALTHY, *QUORUM.listed_members[1:]
 
 
 def kubernetes_with(**rollout):
-    """Return the facts of Kubernetes during a rollout."""
+    """Return Kubernetes facts with the given rollout state."""
     return replace(KUBERNETES, rollout=Rollout(**{name: frozenset(members) for name, members in rollout.items()}))
 
 
@@ -152,7 +152,7 @@ def test_update_replaces_members_that_are_down_first():
 def test_update_waits_until_a_hanging_member_is_not_ready():
     answering = {1: RUNNING[1], 2: RUNNING[2]}
     decision = decide_on(answering, kubernetes=kubernetes_with(outdated={0, 1, 2}, ready={0, 1, 2}), quorum=ONE_DOWN)
-    assert decision.actions == (), "with the usual grace period, it would hold up the update for two minutes"
+    assert decision.actions == (), "with the usual grace period, the member would hold up the update for two minutes"
 
 
 @pytest.mark.parametrize(("outdated", "member"), [({0, 1, 2}, 1), ({0, 2}, 2), ({0}, 0)])
@@ -378,7 +378,7 @@ def test_next_epoch_is_later_than_the_buckets():
     assert decision.orders == {0: Begin(7, "token", "new", 4, 3 * REVISION_BUMP)}
 
 
-# The bucket has another history. The model has the rest.
+# The bucket has another history. `test_controller_model.py` covers the remaining cases.
 
 OTHER_HISTORY = BucketFacts(5, may_have_count=True, has_other_history=True, is_readable=True)
 

@@ -1,4 +1,4 @@
-"""The controller's calls to the API server. In most tests, the client's methods are replaced."""
+"""The controller's calls to the API server. Most tests replace the Kubernetes client's methods with fakes."""
 
 from dataclasses import replace
 from types import SimpleNamespace as Object
@@ -40,7 +40,7 @@ def stateful_set(generation=1, deleted=None):
 
 
 class Server:
-    """An API server.
+    """A fake API server.
 
     Attributes:
         objects: The objects by their names, or the errors that a read raises.
@@ -97,11 +97,11 @@ def test_record_is_written_only_over_version_read(api, server):
 
 @pytest.fixture
 def reach(tmp_path, monkeypatch, unused_port):
-    """A function that reads the record from a server like those of EKS."""
+    """A function that reads the record from a server whose CA certificate is like that of Amazon EKS."""
     (token := tmp_path / "token").write_text("token")
     monkeypatch.setattr(incluster_config, "SERVICE_TOKEN_FILENAME", str(token))
     monkeypatch.setattr(client.Configuration, "_default", None)
-    monkeypatch.setenv("HTTPS_PROXY", f"http://127.0.0.1:{unused_port}")  # for other traffic
+    monkeypatch.setenv("HTTPS_PROXY", f"http://127.0.0.1:{unused_port}")  # the client must ignore this proxy
 
     def reach(authority="", host="127.0.0.1"):
         monkeypatch.setattr(incluster_config, "SERVICE_CERT_FILENAME", authority or str(trusted))
@@ -135,7 +135,7 @@ def container(name, reason=None, restarts=0, waiting=None, code=1, ready=False):
 
 
 def pod(uid, *containers, revision="new", deleted=None, met_conditions=(), phase="Running"):
-    """`met_conditions`: the types of the pod's conditions that are true."""
+    """Return a fake pod. `met_conditions` has the types of the pod conditions that are true."""
     metadata = Object(uid=uid, labels={"controller-revision-hash": revision}, deletion_timestamp=deleted)
     types = ("PodScheduled", "Ready", "ContainersReady")
     conditions = [Object(type=type_, status=str(type_ in met_conditions)) for type_ in types]
@@ -152,7 +152,7 @@ def test_pods_and_claims_are_found_by_name(api, server):
         "etcd-0": pod("pod-0"),
         "etcd-2": pod("pod-2", container("sidecar", "Error"), container("etcd", "OOMKilled", 3, "CrashLoopBackOff")),
         "etcd-3": pod("pod-3", container("etcd", "Error", 4)),
-        "etcd-4": pod("pod-4", container("etcd", "Completed", 9)),  # its member was removed from etcd's list
+        "etcd-4": pod("pod-4", container("etcd", "Completed", 9)),  # this member was removed from the cluster
         "data-etcd-0": claim("claim-0"),
         "data-etcd-1": claim("claim-1", volume=None),
         "data-etcd-2": claim("claim-2", volume=None, source=Object(kind="VolumeSnapshot")),

@@ -1,4 +1,4 @@
-"""The controller's maintenance of etcd: users, and alarms, which would block writes permanently."""
+"""The controller's etcd maintenance: setting up users, and clearing alarms that would block writes permanently."""
 
 from dataclasses import replace
 from types import SimpleNamespace
@@ -17,7 +17,7 @@ QUOTA = 1000
 
 
 class FakeMember:
-    """A member. Defragmenting shrinks its file to `in_use` bytes."""
+    """A fake member. Defragmenting shrinks its database file to `in_use` bytes."""
 
     def __init__(self, id_, in_use):
         self.id, self.in_use, self.file = id_, in_use, QUOTA
@@ -38,7 +38,7 @@ class FakeMember:
 
 
 class FakeUsers:
-    """etcd's users. Authentication is disabled at first."""
+    """A fake of etcd's auth API. Authentication is disabled at first."""
 
     def __init__(self):
         self.is_enabled, self.roles = False, {}
@@ -53,7 +53,7 @@ class FakeUsers:
         self.roles[request.user] = request.role
 
     def AuthEnable(self, request, timeout):  # noqa: N802
-        self.is_enabled = self.roles["root"] == "root"  # etcd refuses it otherwise
+        self.is_enabled = self.roles["root"] == "root"  # etcd requires a root user with the root role
 
 
 def run(*members, **alarms):

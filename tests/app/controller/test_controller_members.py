@@ -1,4 +1,4 @@
-"""Changes of etcd's list of members. tests/members tests them with real members."""
+"""etcd membership changes. `tests/members` tests them with real members."""
 
 from types import SimpleNamespace
 from unittest.mock import create_autospec
@@ -20,7 +20,7 @@ OBSERVED = Facts({}, KubernetesFacts(3, 3), QUORUM, statuses={0: SimpleNamespace
 
 @pytest.fixture
 def client():
-    """The client of each member."""
+    """A mock etcd client that all members share."""
     return create_autospec(MemberClient, instance=True)
 
 

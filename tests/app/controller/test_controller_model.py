@@ -1,4 +1,4 @@
-"""The controller with random orders of events. `make model` runs many more of them."""
+"""Model tests: the controller under random sequences of events. `make model` runs many more sequences."""
 
 import pytest
 
@@ -16,7 +16,7 @@ def test_no_schedule_violates_an_invariant():
 
 @pytest.mark.parametrize("rule", FOUND_AT_RANDOM)
 def test_leaving_out_any_rule_breaks_an_invariant(rule):
-    """This takes minutes if the simulation has changed, so that the known schedules don't find violations any more."""
+    """This test takes minutes if a change to the simulation has made the seeds in KNOWN_SCHEDULES obsolete."""
     schedule, _ = find_violation(rule)
     assert schedule is not None
 

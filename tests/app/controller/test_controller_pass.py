@@ -22,7 +22,7 @@ WITHOUT_DATA = Report(1, "b")
 
 
 class FakeCluster:
-    """Kubernetes and etcd's members, for a controller. `calls` has what the controller did, in this order."""
+    """A fake of both Kubernetes and the etcd members. `calls` records the controller's calls in order."""
 
     has_tls = False
     namespace = "shop"
@@ -143,10 +143,10 @@ def test_next_epoch_waits_for_recently_answering_member(cluster, monkeypatch):
     backup = BackupFacts({"old": DataVersion(1, 5)}, "old", DataVersion(1, 5), is_empty=False)
     controller, waiting_members = make(cluster, Report(0, "a"), WITHOUT_DATA, backup=backup)
     controller.reconcile_once()
-    assert cluster.calls[-1] == DeletePod(2, "c"), "it must restart to look up the revision of its data"
+    assert cluster.calls[-1] == DeletePod(2, "c"), "etcd-2 must restart to look up the revision of its data"
     cluster.cluster_ids = {}
     controller.reconcile_once()
-    assert waiting_members.orders == {}, "the data of etcd-2 may be newer than backup's"
+    assert waiting_members.orders == {}, "the data of etcd-2 may be newer than the snapshot"
     monkeypatch.setattr("controller.observation.MEMBER_TIMEOUT", 0)
     controller.reconcile_once()
     assert waiting_members.orders[0].source == "old", "etcd-2 has not answered for too long"
@@ -175,7 +175,7 @@ def test_report_of_previous_pod_is_ignored(cluster):
     cluster.cluster_ids = {0: 7, 2: 7}
     controller, _ = make(cluster, Report(1, "another", DataVersion(0)))
     controller.reconcile_once()
-    assert cluster.calls == ["read", "write"], "its member counts as not answering"
+    assert cluster.calls == ["read", "write"], "etcd-1 counts as not answering"
 
 
 def test_decision_is_reported_although_kubernetes_fails(cluster):

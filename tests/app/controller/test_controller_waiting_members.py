@@ -9,7 +9,7 @@ REPORT = Report(1, "pod-1")
 
 
 def ask_in_thread(waiting_members, report=REPORT):
-    """Wait for an order in a thread. Returns the thread, and a list that will have the order."""
+    """Wait for an order in a thread. Returns the thread, and a list to which the thread appends the order."""
     answers = []
     thread = threading.Thread(target=lambda: answers.append(waiting_members.wait_for_order(report)))
     thread.start()

@@ -1,4 +1,4 @@
-"""Data dirs without a real etcd."""
+"""Helpers that create fake data dirs without running etcd."""
 
 import json
 
@@ -9,5 +9,5 @@ def fill_data_dir(path, epoch=None):
     wal_file.parent.mkdir(parents=True)
     wal_file.touch()
     if epoch is not None:
-        # With the fields that earlier releases wrote.
+        # The marker includes the extra fields that earlier releases wrote.
         (path / "marker").write_text(json.dumps({"epoch": epoch, "life": 1, "state": "started"}))

@@ -1,4 +1,4 @@
-"""The arguments that the stand-ins for etcd's programs accept."""
+"""Patterns for the arguments that the fake etcd, etcdctl and etcdutl programs accept."""
 
 _ETCD_FLAGS = (
     "name|initial-(cluster|cluster-token|cluster-state|advertise-peer-urls)|(listen|advertise)-(client|peer)-urls|"

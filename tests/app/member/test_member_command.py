@@ -1,4 +1,4 @@
-"""Flags of etcd and etcdutl, above all those for TLS, which `tests/members` does not try with real members."""
+"""The command-line flags of etcd and etcdutl, especially the TLS flags."""
 
 from pathlib import Path
 

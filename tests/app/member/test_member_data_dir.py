@@ -34,7 +34,7 @@ def test_data_without_valid_marker_have_epoch_0(data_dir, marker):
 
 
 def test_file_is_synced_before_it_is_renamed(tmp_path, fsync_calls):
-    """Otherwise a machine that crashes could leave a truncated snapshot under its final name."""
+    """Otherwise a machine crash could leave a truncated snapshot under its final name."""
     files.write(tmp_path / "a", [b"text"])
     file, part_path = tmp_path / "a", tmp_path / "a.part"
     assert fsync_calls == [(file.stat().st_ino, [part_path]), (tmp_path.stat().st_ino, [file])]

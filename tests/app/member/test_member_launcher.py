@@ -1,4 +1,4 @@
-"""A member that follows the controller's orders. `tests/members/healing` tries this with real members."""
+"""The launcher, which follows the controller's orders. `tests/members/healing` tests it with real members."""
 
 import errno
 from unittest.mock import Mock
@@ -43,7 +43,7 @@ def member(server, tmp_path):
 
 @pytest.fixture
 def start(server, member, monkeypatch):
-    """Have a member follow these orders, and return the command line with which it starts etcd."""
+    """A function that makes a member follow the given orders, and returns the resulting etcd command line."""
     monkeypatch.setattr(launcher, "_RETRY_INTERVAL", 0.0)
 
     def execute(*orders):
@@ -121,7 +121,7 @@ def test_etcd_does_not_start_on_full_volume(server, start, tmp_path, monkeypatch
     fill_data_dir(tmp_path / "data.old", 2)
     start(Start(), Join(4, (1,)))
     assert "its volume is full" in reports(server)[1].trouble
-    assert reports(server)[1].aside is None, "old data are removed first, to make room"
+    assert reports(server)[1].aside is None, "the old data is removed first, to free space"
 
 
 def test_next_order_clears_reported_problem(server, start, tmp_path, monkeypatch):
@@ -141,7 +141,7 @@ def test_only_member_with_data_starts_without_controller(member, tmp_path, has_d
 
 
 def test_controller_timeout_begins_after_last_answer(server, member, tmp_path):
-    """The controller has ordered the member to wait. It must not start because of a single lost answer."""
+    """A member that was ordered to wait must not start etcd because a single request to the controller has failed."""
     fill_data_dir(tmp_path / "data", 3)
     waiting_launcher = Launcher(member)
     waiting_launcher._last_answer_at -= 60

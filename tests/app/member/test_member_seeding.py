@@ -1,4 +1,4 @@
-"""The data with which an epoch begins. `tests/members` tries them with a real etcd."""
+"""Preparation of a new epoch's data. `tests/members` tests it with a real etcd."""
 
 from contextlib import contextmanager, nullcontext
 from unittest.mock import MagicMock, Mock
@@ -30,12 +30,12 @@ def test_journal_is_replayed_unless_count_goes_back(server, tmp_path, monkeypatc
 
 
 def test_download_timeout_allows_for_largest_snapshot():
-    """At 30 MB/s, backup needs minutes to read it from its volume. With a shorter timeout, every attempt would fail."""
+    """At 30 MB/s, the backup service needs minutes to read the largest snapshot, so a short timeout would expire."""
     assert seeding._DOWNLOAD_TIMEOUT * 30e6 > 8 << 30
 
 
 def test_unfinished_recovery_continues_in_next_epoch():
-    """The replicas have yet to add what they remember since the data that were restored first."""
+    """The new epoch keeps the first restore's view, because the replicas have not merged their newer values yet."""
     etcd = Mock(**{"read_prefix.return_value": [], "read.return_value": b"4 2 3 50 a b"})
     seeding.write_epoch(etcd, Begin(5, "token", OWN_DATA, 4, 0), 60)
     etcd.write.assert_called_once_with({"epoch": "5 2 3 50 a b"}, deleted_prefixes=["w/", "v/"])

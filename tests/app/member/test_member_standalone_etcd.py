@@ -1,4 +1,4 @@
-"""Requests to a standalone etcd, and reasons for which etcd's programs fail. `tests/members` runs a real one."""
+"""Requests to a standalone etcd, and error messages of etcd's programs. `tests/members` runs a real etcd."""
 
 import json
 
