@@ -1,5 +1,5 @@
-# The stack of `make bench` and `make chaos`. It is like the dev stack, but a node with two cores has room for two
-# counter pods and for the programs to compare with.
+# The stack for `make bench` and `make chaos`. It is the dev stack with a CPU request at which a two-core node fits two
+# counter pods, and also the programs that the counter is compared with.
 config:
   ha-counter:context: ha-counter-bench
   ha-counter:registry: localhost:5001

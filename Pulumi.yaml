@@ -4,11 +4,12 @@ runtime:
   name: python
   options:
     toolchain: pip
-    virtualenv: .venv # relative to this file, whatever `main` says
+    virtualenv: .venv # relative to this file, and not to `main`
 main: infra/
 
-# All keys. docs/configuration.md says what they mean, and infra/ha_counter/config/keys.py what they may be.
-# For Pulumi, all but two are strings, and "" stands for "not set", so that the program can report all problems at once.
+# All config keys. docs/configuration.md explains them, and infra/ha_counter/config/keys.py defines their valid values.
+# All but two are declared as strings, with "" for "not set". That way Pulumi leaves the validation to the program,
+# which reports all problems at once.
 config:
   context: {type: string, default: ""}
   kubeconfig: {type: string, default: ""}

@@ -1,5 +1,6 @@
-# The cluster that `make up STACK=kind` makes.
-# Three workers, since kind keeps the control plane's node free of pods, and the node port on this machine's 127.0.0.1.
+# The cluster that `make up STACK=kind` creates.
+# It has three workers, because kind schedules no workloads on the control plane node. The counter's node port is
+# published on this machine's 127.0.0.1.
 kind: Cluster
 apiVersion: kind.x-k8s.io/v1alpha4
 name: ha-counter

@@ -1,11 +1,12 @@
-"""`pulumi up` makes the system from the stack's config. `ha_counter/system.py` lists what it consists of."""
+"""The Pulumi program, which deploys the system from the stack's config. `ha_counter/system.py` lists its parts."""
 
 import pulumi
 
 from ha_counter.config.parsing import from_config
 from ha_counter.system import deploy
 
-# The first CLI that can report its version. (Older ones don't know the key in Pulumi.yaml that would require one.)
+# 3.217 is the first CLI version that can report its version to a program. The requirement can't go into Pulumi.yaml,
+# because older CLIs don't know the key for it.
 pulumi.require_pulumi_version(">=3.217.0")
 
 for name, value in deploy(from_config()).items():

@@ -1,8 +1,8 @@
-"""A highly available counter. docs/configuration.md of ha-counter lists all settings."""
+"""A highly available counter. ha-counter's docs/configuration.md lists all settings."""
 
 import pulumi
 
-from ha_counter import HaCounter  # if it is not found: .venv/bin/pip install git+URL
+from ha_counter import HaCounter  # if this import fails, run: .venv/bin/pip install git+URL
 
 config = pulumi.Config()
 counter = HaCounter(

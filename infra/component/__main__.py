@@ -1,4 +1,4 @@
-"""HaCounter for programs in any language: `pulumi package add` takes this folder, or its URL."""
+"""HaCounter for Pulumi programs in any language. Pass this folder, or its URL, to `pulumi package add`."""
 
 import sys
 from pathlib import Path

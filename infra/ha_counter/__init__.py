@@ -1,4 +1,4 @@
-"""A highly available counter on Kubernetes. `system` lists what it consists of."""
+"""A highly available counter on Kubernetes. The module `system` lists its parts."""
 
 from importlib import import_module
 from typing import TYPE_CHECKING
@@ -11,7 +11,7 @@ __all__ = ["ClientArgs", "HaCounter", "HaCounterArgs"]
 
 
 def __getattr__(name: str) -> object:
-    """Import the classes only when they are used: it takes a second, and `cli/` needs only other modules."""
+    """Import the classes lazily, because the import takes a second, and `cli/` doesn't need them."""
     if name not in __all__:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     return getattr(import_module("ha_counter.system" if name == "HaCounter" else "ha_counter.config.args"), name)

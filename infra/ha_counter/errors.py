@@ -1,4 +1,4 @@
-"""The error that the program and all commands share."""
+"""The exception type that the Pulumi program and all commands share."""
 
 
 class CommandError(Exception):

@@ -6,7 +6,7 @@ from enum import StrEnum
 from ha_counter.config.settings import MAX_MEMBERS
 from ha_counter.kube.objects import PART_OF
 
-# The members' names, which are also their Services', in the order of their pods.
+# The members' names, in the order of their pods. Each member's Service has the same name.
 MEMBER_NAMES = [f"etcd{ordinal}" for ordinal in range(MAX_MEMBERS)]
 
 
@@ -21,20 +21,21 @@ class Workload(StrEnum):
 
     @property
     def image(self) -> str:
-        """The Dockerfile's target. The workload's settings begin with it, too."""
+        """The workload's Dockerfile target, which is also the prefix of its settings."""
         return self.name.lower()
 
     @property
     def selector(self) -> dict[str, str]:
         """The selector of the workload's Deployment or StatefulSet, which can't be changed later.
 
-        Pods of others may have this label, too. These two kinds leave them alone, because they have other owners.
+        Foreign pods may have this label, too. A Deployment or StatefulSet ignores them, because they have a different
+        owner.
         """
         return {"app.kubernetes.io/name": self.value}
 
     @property
     def own_pods(self) -> dict[str, str]:
-        """The labels by which everything else selects the workload's pods, and no pods of others."""
+        """The labels that match only this workload's pods, for all other selectors, such as those of Services."""
         return {**self.selector, **PART_OF}
 
 

@@ -29,15 +29,15 @@ from ha_counter.resources.shared import SharedArgs
 
 
 def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[str, Any]:
-    """Declare all parts, each after those that it depends on. Returns the stack's outputs."""
+    """Declare all parts in dependency order, and return the stack's outputs."""
     resolved(settings, warn_about_exposure)
-    # Its result is no secret, even if it was found out with a secret kubeconfig.
+    # The inspection's result is not secret, even if it was obtained with a secret kubeconfig.
     inspection = pulumi.Output.unsecret(pulumi.Output.from_input(resolved(settings, inspect_cluster)))
     # The context is known only after the check that no fixed setting has changed. Everything else needs the context,
     # and so waits for the check.
     context = verified_context(settings, inspection, parent)
     cluster = make_provider("cluster", settings, context, parent, adopts=False)
-    # This provider must keep its name: with another, Pulumi would replace all objects that the provider made.
+    # Don't rename this provider, or Pulumi would replace all objects that it has created.
     adopting = make_provider("namespace", settings, context, parent, adopts=True)
     in_cluster = pulumi.ResourceOptions(parent=parent, provider=cluster)
     retained = pulumi.ResourceOptions(parent=parent, provider=adopting, retain_on_delete=True)
@@ -102,12 +102,12 @@ _stacks_with_counter: WeakSet[pulumi.Resource] = WeakSet()
 
 
 class HaCounter(pulumi.ComponentResource):
-    """The whole system as a part of another program: a highly available counter. A stack can have only one."""
+    """A highly available counter, as a component for other Pulumi programs. A stack can have only one."""
 
     node_port: pulumi.Output[int]
-    """The port that answers on every node, or 0 if the Service's type is ClusterIP."""
+    """The Service's node port, or 0 if the Service's type is ClusterIP."""
     url: pulumi.Output[str]
-    """The address for clients in the cluster."""
+    """The URL for clients in the cluster."""
     namespace: pulumi.Output[str]
     """The namespace that the counter is in."""
 
@@ -119,7 +119,9 @@ class HaCounter(pulumi.ComponentResource):
         self.register_outputs({"node_port": self.node_port, "url": self.url, "namespace": self.namespace})
 
     def _check_use(self, args: HaCounterArgs) -> None:
-        """Raise pulumi.RunError if the stack has another counter, or if its author means another cluster."""
+        """Raise pulumi.RunError if the stack already has a HaCounter, or if a Kubernetes provider was passed without
+        `kubeconfig` or `context`, and so would be ignored.
+        """
         if stack := pulumi.runtime.get_root_resource():
             if stack in _stacks_with_counter:
                 raise pulumi.RunError(

@@ -5,4 +5,4 @@ runtime:
   name: python
   options:
     toolchain: pip
-    virtualenv: .venv # relative to this file; `pulumi install` in this folder makes it
+    virtualenv: .venv # relative to this file; created by `pulumi install` in this folder

@@ -1,4 +1,4 @@
-"""Rules for every workload, besides those that Kubernetes itself enforces by the namespaces' Pod Security Standards.
+"""Policies for every workload, in addition to the Pod Security Standards that Kubernetes enforces.
 
 Pulumi checks them with `pulumi up --policy-pack infra/policy_pack`.
 """
@@ -10,11 +10,12 @@ from typing import Any
 
 from pulumi_policy import EnforcementLevel, PolicyPack, ReportViolation, StackValidationArgs, StackValidationPolicy
 
-# Images that are copied into nodes have no digest, because no registry gave them one. Their tags are the beginning of
-# the images' IDs, and so change with the content, too.
+# Images that are loaded directly into nodes have no digest, because they were never pushed to a registry. Their tag is
+# a prefix of the image ID, so it also changes with the content.
 _CONTENT_REFERENCE = re.compile(r"@sha256:[0-9a-f]{64}$|^ha-counter-[a-z]+:[0-9a-f]{16}$")
 
-# The controller reads and deletes members' pods and claims, and scales their StatefulSet. Its Role names each object.
+# The only workload that needs the Kubernetes API. It reads and deletes the members' pods and claims, and scales their
+# StatefulSet. Its Role names each of these objects.
 _CONTROLLER = "etcd-controller"
 
 
@@ -28,7 +29,7 @@ class Workload:
 
     @property
     def pod(self) -> Mapping[str, Any]:
-        """The spec of its pods."""
+        """The workload's pod spec."""
         pod: Mapping[str, Any] = self.spec["template"]["spec"]
         return pod
 
@@ -95,7 +96,7 @@ POLICIES: Mapping[str, Callable[[Workload], Iterator[str]]] = {
 
 
 def workloads(resources: Sequence[tuple[str, str, Mapping[str, Any]]]) -> Iterator[Workload]:
-    """Yield the workloads among the resources, each of which is a type, a name and inputs."""
+    """Yield the workloads among the resources. Each resource is a tuple of its type, name and inputs."""
     budgets = [
         inputs["spec"]["selector"]["matchLabels"]
         for type_, _, inputs in resources

@@ -1,4 +1,4 @@
-"""Programs that use the component, and the problems of its arguments."""
+"""Helpers to run programs that use the component, and to collect the validation errors for its arguments."""
 
 import pulumi
 import pytest

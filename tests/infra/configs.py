@@ -1,4 +1,4 @@
-"""Configs for tests: the dev stack's, and one for each choice that changes what the program makes."""
+"""Configs for tests: the dev stack's, and one for each option that changes the program's resources."""
 
 import json
 from collections.abc import Mapping
@@ -12,8 +12,8 @@ DEV = "dev"
 _IMAGES = ("counter", "etcd", "controller", "backup", "nfs")
 _DIGEST = "sha256:" + "1" * 64
 
-# How each config differs from the dev stack's. There, three members use TLS, pods prefer different zones, images
-# are pushed, and snapshots are on the NFS server.
+# Each config's differences from the dev stack. In the dev stack, three members use TLS, pods prefer different zones,
+# images are pushed, and snapshots are on the NFS server.
 _CHANGES: Mapping[str, Mapping[str, str]] = {
     "plain": {"etcdTls": "false"},
     "members-5": {"etcdMembers": "5"},
@@ -54,8 +54,8 @@ CONFIG_NAMES = (DEV, *_CHANGES)
 def dev_config() -> dict[str, str]:
     """Return the dev stack's config, without the project's name before the keys.
 
-    It names a platform, so that no cluster is asked for one. It has one authority, even if `make rotate` has changed
-    the stack's.
+    The config sets `platform`, so that no cluster is queried for it. It has one CA, even if `make rotate` has changed
+    the stack's `etcdAuthorities`.
     """
     config = stack_config.load("dev", {"platform": "linux/amd64", "etcdAuthorities": "1"})
     return {key.partition(":")[2]: value for key, value in config.values.items()}
@@ -63,7 +63,7 @@ def dev_config() -> dict[str, str]:
 
 @cache
 def config_run(name: str) -> ProgramRun:
-    """Return the program's run with a config. Tests must not change it, because they share it."""
+    """Return the result of running the program with a config. The result is cached, so tests must not modify it."""
     return run_program({**dev_config(), **_CHANGES.get(name, {})})
 
 

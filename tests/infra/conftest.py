@@ -8,7 +8,7 @@ from tests.quick_runs import quick_runs  # noqa: F401
 
 @pytest.fixture(scope="session", autouse=True)
 def outputs_in_strings_raise():
-    """An Output that is formatted into a string raises, where Pulumi would leave an error text in the string."""
+    """Make formatting an Output as a string raise an error. By default, Pulumi only puts a notice into the string."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PULUMI_ERROR_OUTPUT_STRING", "true")
         yield
@@ -16,5 +16,5 @@ def outputs_in_strings_raise():
 
 @pytest.fixture(scope="session")
 def run():
-    """The program's run for the dev stack."""
+    """The result of running the program for the dev stack."""
     return config_run(DEV)

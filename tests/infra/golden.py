@@ -1,6 +1,6 @@
-"""The golden files: all that the program registers for the dev stack, and what another config changes of it.
+"""The golden files: all resources that the program registers for the dev stack, and a diff for each other config.
 
-`make golden` renews them. To review a change to the program, look first at what it changes here.
+`make golden` regenerates them. To review a change to the program, start with the diff of these files.
 """
 
 import difflib
@@ -16,7 +16,7 @@ FOLDER = Path(__file__).parent / "golden"
 
 
 def golden_text(name: str) -> str:
-    """Return the golden text of a config, made from the program as it is now."""
+    """Return the golden text for a config, generated from the current program."""
     dev = _resources(config_run(DEV))
     if name == DEV:
         return "\n".join(dev.values())
@@ -58,7 +58,7 @@ def _text(resource: Resource, names: dict[str, str]) -> str:
             for event in ("create", "update")
             if (timeout := getattr(request.customTimeouts, event))
         ],
-        # The alerts are only in monitoring/rules.yaml, not here, too.
+        # Leave out the alerting rules, which would duplicate monitoring/rules.yaml.
         "inputs": readable_inputs(resource) if "PrometheusRule" not in resource.type else "alerts",
     }
     content = {names[resource.urn]: {key: value for key, value in options.items() if value}}

@@ -39,7 +39,7 @@ SECRET_SUFFIX = "0a1b2c"
 
 @dataclass(frozen=True)
 class ProgramRun:
-    """The result of a run: resources in the order of their registration, as they were made, and the stack's outputs."""
+    """The result of a run: the created resources in registration order, and the stack's outputs."""
 
     resources: list[Resource]
     outputs: Mapping[str, object]
@@ -65,13 +65,13 @@ def run_program(
     """Run a program to its end, `apply`s included.
 
     Args:
-        config: The stack's config, by keys without the project's name.
-        preview: Whether values that only a real deployment knows are missing.
+        config: The stack's config. The keys have no project prefix.
+        preview: Whether to run a preview, in which values from a real deployment are unknown.
         program: The folder of the program.
-        registrations: A list that gets each resource as it is made, for tests in which the run fails.
+        registrations: A list to which each created resource is appended, for tests in which the run fails.
         stashed: The values of existing stashes, by their names.
 
-    Raises what the program or one of its `apply`s raised; CommandError for a pulumi.RunError.
+    Propagates exceptions from the program and its `apply` callbacks. A pulumi.RunError becomes a CommandError.
     """
     cluster = _Cluster(preview, stashed or {}, [] if registrations is None else registrations)
     stack = StackConfig(program, "dev", {f"{PROJECT}:{key}": value for key, value in config.items()})
@@ -81,10 +81,10 @@ def run_program(
 
 
 class _Cluster(ResourceHandler):
-    """Makes everything as requested. An image's digest is known only after it was built, so not in a preview.
+    """A fake cluster that creates every resource as requested. Image digests are unknown in a preview.
 
-    A stash keeps its first value. Secrets get the names that the engine generates. Services get an address, except in a
-    preview: there, Pulumi does not ask the cluster while the namespace does not exist yet.
+    A stash keeps its first value. Secrets get generated names, as they do from the engine. Services get an address,
+    except in a preview, because Pulumi does not query the cluster while the namespace does not exist yet.
     """
 
     def __init__(self, preview: bool, stashed: Mapping[str, object], resources: list[Resource]) -> None:
@@ -94,7 +94,7 @@ class _Cluster(ResourceHandler):
         self.resources = resources
 
     def make(self, resource: Resource) -> Json:
-        inputs = MessageToDict(resource.options.object)  # secrets are marked in it
+        inputs = MessageToDict(resource.options.object)  # this form keeps the secret markers
         state = dict(inputs)
         if resource.type == IMAGE and not self.dry_run:
             repository = inputs["imageName"].rpartition(":")[0]
@@ -111,7 +111,7 @@ class _Cluster(ResourceHandler):
             for hook in hooks.before_update if first != inputs["input"] else ():
                 self.call_hook(hook, resource, {"input": first})
             for hook in hooks.before_create if resource.name not in self.stashed else ():
-                if self.hooks[hook].on_dry_run:  # other hooks would change nodes
+                if self.hooks[hook].on_dry_run:  # the other hooks would load images into nodes
                     self.call_hook(hook, resource, None)
         self.resources.append(replace(resource, inputs=state))
         if resource.type == DEPLOYMENT and not self.dry_run:
@@ -120,7 +120,7 @@ class _Cluster(ResourceHandler):
 
 
 def readable_inputs(resource: Resource) -> Json:
-    """Return the parts of a resource that are readable in the stack's state."""
+    """Return a resource's inputs as they are readable in the stack's state, with secrets redacted."""
     secrets = resource.inputs.keys() & {*resource.options.additionalSecretOutputs}
     state = Struct()
     state.update(resource.inputs | dict.fromkeys(secrets, "[secret]"))

@@ -1,4 +1,4 @@
-"""The bucket's settings, and what they give to backup."""
+"""The bucket settings, and how they are passed to the backup service."""
 
 import json
 from base64 import b64decode
@@ -138,7 +138,7 @@ def test_rehearsal_on_export_is_refused_with_outputs(tmp_path):
 
 
 def destinations(endpoint):
-    """Return the networks with their ports, and the namespaces, that backup may reach for an endpoint."""
+    """Return the networks, ports and namespaces that the backup service may connect to for an endpoint."""
 
     def describe(peer, ports):
         if peer.ip_block:

@@ -1,4 +1,4 @@
-"""The program checks its cluster by itself, whichever engine runs it. Other files test each check's variants."""
+"""The program runs the preflight checks itself, with either engine. Other files test each check in detail."""
 
 import json
 

@@ -1,11 +1,11 @@
-"""The deployment works on each kind of cluster, at once or after the steps that the checks or the docs name.
+"""The deployment works on each kind of cluster, either as is, or after the steps that the checks or docs advise.
 
 A file in `clusters/` describes one kind:
 
 - `nodes`, `classes` (each with its provisioner), `default` and `drivers`: what its API server reports;
-- `mountsNfs`, `dnsPort` and `admits`: what its API server does not report;
-- `advice` and `set`: the words and the config that the checks or the table in docs/operations.md must name;
-- `then`: what differs after these steps.
+- `mountsNfs`, `dnsPort` and `admits`: properties that its API server does not report;
+- `advice` and `set`: the words and settings that the checks or the table in docs/operations.md must mention;
+- `then`: the fields that change once the user has followed that advice.
 """
 
 from collections import defaultdict
@@ -31,7 +31,7 @@ CLUSTERS = {file.stem: yaml.safe_load(file.read_text()) for file in Path(__file_
 # Provisioners that run as pods, and are not listed as drivers.
 PROVISIONERS = ("rancher.io/local-path", "k8s.io/minikube-hostpath", "docker.io/hostpath")
 
-# What Kubernetes admits to a namespace with each label:
+# The admission rules for each Pod Security level:
 # https://kubernetes.io/docs/concepts/security/pod-security-standards/
 POD_SECURITY = {"privileged": {}, "restricted": CLUSTERS["openshift"]["then"]["admits"]}
 
@@ -56,7 +56,7 @@ def docs_row(name):
 
 
 def check_messages(cluster, settings):
-    """Return the checks' warnings or its error."""
+    """Return the warnings from the checks, or their error."""
     kube = InMemoryKube()
     for item in [*nodes(cluster), *storage(cluster)]:
         kube.put(item)

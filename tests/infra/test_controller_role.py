@@ -1,6 +1,6 @@
 """The controller's role allows exactly those requests to Kubernetes that the controller makes.
 
-The controller's code runs here against a server that notes the requests.
+The controller's code runs here against a fake API server that records the requests.
 """
 
 from itertools import product

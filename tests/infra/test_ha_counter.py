@@ -1,4 +1,4 @@
-"""The system as a component of other people's programs, and the package that they install for it."""
+"""The HaCounter component for other Pulumi programs, and the Python package that provides it."""
 
 import json
 import re
@@ -81,7 +81,7 @@ def test_invalid_output_is_refused_once_it_is_known(tmp_path):
 
 
 def test_checks_wait_for_the_kubeconfig_of_a_new_cluster(tmp_path, monkeypatch):
-    """An image stands in for the cluster: its digest is unknown in a preview, too."""
+    """An image stands in for the new cluster, because its digest, like a new kubeconfig, is unknown in a preview."""
     monkeypatch.setattr("ha_counter.checks.inspection.Cluster", lambda *_: cluster(node("node1")))
     content = json.dumps({"contexts": [{"name": "ha-counter", "context": {}}]})
     code = f"""import pulumi_docker

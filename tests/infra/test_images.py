@@ -1,4 +1,4 @@
-"""The platform of images, and how they get into nodes. Scripts replace the programs that load them."""
+"""Platform detection, and loading images into nodes. Stub scripts replace kind, k3d and minikube."""
 
 import pulumi
 import pytest
@@ -23,7 +23,7 @@ MINIKUBE = {"extensions": [{"name": "context_info", "extension": {"provider": "m
 
 @pytest.fixture
 def kubeconfig(tmp_path):
-    """Write a kubeconfig in which the context `mine` leads to this cluster."""
+    """Return a function that writes a kubeconfig whose context `mine` refers to the given cluster."""
 
     def write(cluster, **more):
         entry = {"name": "mine", "context": {"cluster": cluster, "user": "me", **more}}
@@ -91,7 +91,7 @@ def test_failed_loading_names_reason(install, kubeconfig, monkeypatch):
 
 @pytest.fixture
 def cluster(tmp_path):
-    """Return settings for a cluster whose nodes have these architectures."""
+    """Return a function that builds the settings for a cluster whose nodes have the given architectures."""
 
     def of(*architectures, taint=""):
         others = ("machineID", "systemUUID", "bootID", "kernelVersion", "osImage", "containerRuntimeVersion")
@@ -137,7 +137,7 @@ def test_tolerated_nodes_affect_platform(cluster):
     [("linux/arm/v7", {"kubernetes.io/arch": "arm"}), ("linux/any", {}), (None, {})],
 )
 def test_node_selector_follows_platform(platform, selector):
-    """Clusters may have nodes with Windows, too."""
+    """The selector always requires Linux, because clusters may also have Windows nodes."""
     assert node_selector(platform) == {"kubernetes.io/os": "linux", **selector}
 
 

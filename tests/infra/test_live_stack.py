@@ -107,9 +107,7 @@ def test_stack_without_tls_setting_stays_without_tls():
 
 
 def test_other_kubeconfig_for_cluster_replaces_nothing(monkeypatch):
-    """Pulumi replaces a provider, and all that it made, if the kubeconfig in its state differs and nothing else
-    identifies the cluster.
-    """
+    """Without a cluster identifier, Pulumi replaces a provider and all its resources when the kubeconfig changes."""
     monkeypatch.setenv("KUBECONFIG", "/home/me/.kube/config:/home/me/.kube/prod")
 
     providers = run_program(dev_config()).of_type("pulumi:providers:kubernetes")

@@ -1,4 +1,4 @@
-"""The program beside other people's workloads, and under the rules of their clusters."""
+"""The deployment coexists with foreign workloads, and follows the policies of shared clusters."""
 
 import pytest
 from pulumi.runtime.rpc import unwrap_rpc_secret
@@ -25,7 +25,7 @@ def pod_templates(run):
 
 
 def selectors_in(value):
-    """Yield the labels of all selectors of pods, at any depth."""
+    """Yield the labels of all pod selectors, at any depth."""
     for key, item in value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ():
         if key in ("podSelector", "labelSelector", "selector") and "namespaceSelector" not in value:
             yield item.get("matchLabels", item)
@@ -34,7 +34,7 @@ def selectors_in(value):
 
 @pytest.mark.parametrize("config", CONFIG_NAMES)
 def test_only_our_pods_are_selected(config):
-    # A workload's own selector can't be changed, and takes no pod that has another owner.
+    # Skip each workload's own selector. It is immutable, and ignores pods that have a different owner.
     specs = [each["spec"].get("template", each["spec"]) for each in objects(config_run(config)) if "spec" in each]
     selectors = [*selectors_in(specs)]
     assert len(selectors) > 20
@@ -54,7 +54,7 @@ def test_every_fixed_name_is_checked_first(config, snapshot_volume):
     }
     checked = {*fixed_names("ha-counter", snapshot_volume)}
     assert named <= checked
-    assert {kind for kind, *_ in checked - named} == {"Pod", "PersistentVolumeClaim"}  # StatefulSets make these
+    assert {kind for kind, *_ in checked - named} == {"Pod", "PersistentVolumeClaim"}  # created by StatefulSets
 
 
 def test_no_two_services_have_one_selector(run):

@@ -10,7 +10,7 @@ import pytest
 from tests.infra.configs import CONFIG_NAMES, config_run
 from tests.infra.program_run import ROOT
 
-# Pulumi's package for policy packs can't be installed here, because it does not accept the app's newer protobuf.
+# pulumi_policy is mocked, because it is incompatible with the newer protobuf that the app needs.
 with patch.dict(sys.modules, pulumi_policy=MagicMock()):
     PACK = runpy.run_path(str(ROOT / "infra" / "policy_pack"))
 POLICIES, workloads = PACK["POLICIES"], PACK["workloads"]

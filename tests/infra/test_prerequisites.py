@@ -24,7 +24,7 @@ def test_all_volumes_need_a_storage_class(kube):
 
 
 def test_storage_class_without_driver_is_ignored(kube):
-    """On EKS, the class always exists, but its driver is an add-on."""
+    """On EKS, the class `gp2` always exists, but its driver is an optional add-on."""
     kube.put({**storage_class("gp2", "true"), "provisioner": "kubernetes.io/aws-ebs"})
     [problem] = problems(dev(etcdStorageClass="gp2"), kube)
     assert (
@@ -75,7 +75,7 @@ def test_cluster_that_cannot_load_images_is_reported(kube):
 @pytest.mark.parametrize("members", ["1", "5"])
 def test_member_count_must_match_retained_volumes(kube, members):
     kube.put(claim("data-etcd-0"))
-    kube.put(claim("data-etcd-1"))  # the third one's was lost
+    kube.put(claim("data-etcd-1"))  # the third member's claim was lost
     assert check_cluster(dev(), kube) == []
 
     [problem] = problems(dev(etcdMembers=members), kube)

@@ -64,7 +64,7 @@ def test_pull_secrets_have_login_from_config():
 
 
 def test_egress_rules_have_port_numbers(run):
-    """Cilium drops a rule with a port's name if that name stands for another number in any other pod of the cluster."""
+    """Cilium drops a rule with a named port if any other pod in the cluster uses that name for a different number."""
     policies = [each.inputs["spec"] for each in run.of_type("kubernetes:networking.k8s.io/v1:NetworkPolicy")]
     rules = [rule for spec in policies for rule in spec.get("egress", [])]
 
@@ -74,14 +74,14 @@ def test_egress_rules_have_port_numbers(run):
 
 
 def test_pod_on_lost_node_delays_no_update(run):
-    """With `Recreate`, the new pod would wait for the lost one."""
+    """With `Recreate`, the new pod would wait forever for the pod on the lost node to terminate."""
     deployments = run.of_type("kubernetes:apps/v1:Deployment")
 
     assert {each.inputs["spec"]["strategy"]["type"] for each in deployments} == {"RollingUpdate"}
 
 
 def test_pulumi_awaits_services_only_after_pods(run):
-    """Pulumi gives up after ten minutes, and images may take longer to build."""
+    """Pulumi waits only ten minutes for a Service's pods, and building the images may take longer."""
     pods = {
         each.inputs["spec"]["selector"]["matchLabels"]["app.kubernetes.io/name"]: each.urn
         for each in run.resources
@@ -100,20 +100,20 @@ def test_pulumi_awaits_services_only_after_pods(run):
 def test_members_do_not_depend_on_backup(run):
     resources = {each.urn: each for each in run.resources}
     needed = [run.find("kubernetes:apps/v1:StatefulSet", "etcd")]
-    for resource in needed:  # the list grows meanwhile
+    for resource in needed:  # the loop appends to the list, to follow transitive dependencies
         needed += [resources[urn] for urn in resource.options.dependencies if resources[urn] not in needed]
     assert {each.name for each in needed if each.type.startswith("kubernetes:apps/")} == {"etcd", "etcd-controller"}
 
 
 class UnknownCallError(grpc.RpcError):
-    """The answer of a gRPC server that does not know a call."""
+    """The error from a gRPC server that does not implement a method."""
 
     def code(self):
         return grpc.StatusCode.UNIMPLEMENTED
 
 
 def test_old_cli_is_rejected(monkeypatch):
-    """CLIs before 3.217 don't know the call that asks for their version."""
+    """CLIs before 3.217 don't implement the version check RPC."""
     registered, cli = [], Mock(RequirePulumiVersion=Mock(side_effect=UnknownCallError))
     monkeypatch.setattr(pulumi.runtime.settings, "get_engine", lambda: cli)
 
@@ -124,7 +124,7 @@ def test_old_cli_is_rejected(monkeypatch):
 
 
 def test_pulumi_waits_for_every_new_revision(run):
-    """Only the real provider parses this, and only when it applies the object. So the text must stay exactly so."""
+    """The condition's exact text is pinned here, because only the real provider parses it, and only on apply."""
     condition = (
         "(@.observedGeneration == $.metadata.generation && @.updatedReplicas == $.spec.replicas) && "
         "(@.replicas == $.spec.replicas && @.readyReplicas == $.spec.replicas)"

@@ -1,4 +1,4 @@
-"""Checks that pods will get nodes. tests/control_plane compares some of them with Kubernetes' scheduler."""
+"""Tests of the scheduling checks. tests/control_plane compares some of the checks with the real scheduler."""
 
 from unittest.mock import Mock
 
@@ -16,7 +16,7 @@ def nodes_in(zones, **options):
 
 
 def volumes(key, *values, kind="matchExpressions"):
-    """Yield a claim and a volume for each member. Only nodes that have the member's value can use the volume."""
+    """Yield a claim and a volume for each member. Volume N is accessible only from nodes whose `key` is `values[N]`."""
     for member, value in enumerate(values):
         yield {**claim(f"data-etcd-{member}"), "spec": {"volumeName": f"disk-{member}"}}
         terms = [{kind: [{"key": key, "operator": "In", "values": [value]}]}]

@@ -1,4 +1,4 @@
-"""The warnings with which `pulumi up` says what it waits for. tests/control_plane has those of a real scheduler."""
+"""The warnings that explain why `pulumi up` is waiting. tests/control_plane tests them with a real scheduler."""
 
 import pulumi
 import pytest
@@ -20,7 +20,7 @@ class StuckCluster(InMemoryKube):
     def __init__(self):
         super().__init__()
         self.looks = 0
-        self.buckets = []  # what backup reports, one after the other. The last one stays
+        self.buckets = []  # the backup service's successive bucket reports. The last one is reused
         self.add("Deployment", "counter-deployment", spec={"replicas": 0})
         self.add("StatefulSet", "etcd", spec={"replicas": 2, "selector": {"matchLabels": PART_OF}})
         self.add("Pod", "etcd-0")
@@ -53,7 +53,7 @@ def cluster(monkeypatch):
 
 @pytest.fixture
 def warnings_of_up(cluster, monkeypatch):
-    """Return a function that runs the program, whose members take five looks of the watcher to be deployed."""
+    """Return a function that runs the program and returns its warnings. Deploying the members takes five polls."""
     warnings, make = [], program_run._Cluster.make
 
     def make_slowly(self, resource):
@@ -97,7 +97,7 @@ def test_brief_problem_is_no_warning(cluster, warnings_of_up, monkeypatch):
 
 @pytest.fixture
 def bucket_warnings(cluster, monkeypatch):
-    """Return a function that runs the program with a bucket, about which backup reports the arguments."""
+    """Return a function that runs the program with a bucket. Its arguments are the backup service's bucket reports."""
 
     def run(*reports):
         cluster.buckets, warnings = [*reports], []

@@ -1,4 +1,4 @@
-"""A look at the cluster before anything is changed: who uses the namespaces, and whether the deployment can run."""
+"""Preflight checks, which run before any change: who uses the namespaces, and whether the deployment can run."""
 
 import shlex
 from collections.abc import Mapping
@@ -21,12 +21,12 @@ from ha_counter.kube.cluster import Cluster, Object
 from ha_counter.kube.kubeconfig import command_flags, contexts_of
 from ha_counter.kube.objects import namespace_object, record_object
 
-# The annotation of the namespaces that the program has created. By default, Pulumi uses a random field manager for each
-# object. With this fixed one, `make destroy` recognizes our namespaces, and a stack that takes over the namespace of an
-# earlier one also takes over its fields.
+# The annotation on namespaces that this program created. It fixes the name of the field manager, which Pulumi otherwise
+# chooses at random for each object. `make destroy` recognizes our namespaces by that name, and a stack that adopts an
+# earlier stack's namespace also becomes the owner of its fields.
 OWN_NAMESPACE = {"pulumi.com/patchFieldManager": "ha-counter"}
 
-# Stands for the metadata of a namespace if the cluster could not be asked for it.
+# Placeholder for a namespace's metadata if the cluster could not be queried.
 NOT_ASKED: Object = {"notAsked": True}
 
 
@@ -35,9 +35,9 @@ class Inspection:
     """The result of an inspection.
 
     Attributes:
-        namespaces: The metadata of the stack's namespaces that exist, by the suffixes of their names: "" and "-nfs".
-        has_count: Whether the namespace is known to have a deployment's record.
-        problems_of_new_stack: What stops only a new stack, because it may be due to this stack itself.
+        namespaces: The metadata of the stack's existing namespaces, keyed by name suffix ("" or "-nfs").
+        has_count: Whether the namespace is known to contain the controller's record.
+        problems_of_new_stack: Problems that block only a new stack, because a live stack may itself be their cause.
     """
 
     namespaces: Mapping[str, Object] = field(default_factory=dict)
@@ -46,10 +46,10 @@ class Inspection:
 
 
 def inspect_cluster(all_settings: Settings) -> Inspection:
-    """Ask the cluster, and log its warnings. Raises pulumi.RunError if the deployment must not begin.
+    """Run the checks, and log their warnings. Raises pulumi.RunError if the deployment must not begin.
 
-    If the cluster can't be asked, as behind some proxies, there is a warning. Running workloads are still safe then,
-    because Pulumi refuses to create objects that exist.
+    If the cluster can't be queried, as happens behind some proxies, this only logs a warning. Running workloads are
+    still safe in that case, because Pulumi refuses to create objects that already exist.
     """
     inspected = [name for name in all_settings if KEYS[config_key(name)].is_inspected]
     settings = cast(Settings, {name: cast(Mapping[str, object], all_settings)[name] for name in inspected})
@@ -85,7 +85,7 @@ def inspect_cluster(all_settings: Settings) -> Inspection:
 
 
 def warn_about_placement(settings: Settings) -> None:
-    """Warn if one zone or node has the quorum, and the cluster allows a better placement."""
+    """Warn if a single zone or node holds a quorum of members, although the cluster allows a better placement."""
     kubeconfig, context, namespace = settings["kubeconfig"], settings["context"], settings["namespace"]
     with suppress(CommandError):  # the inspection has warned already
         move_command = partial(placement.move_command, context, namespace)
@@ -94,7 +94,7 @@ def warn_about_placement(settings: Settings) -> None:
 
 
 def _check_permissions(cluster: Cluster, settings: Settings) -> tuple[str, ...]:
-    """Return the problems that stop a new stack. Raises pulumi.RunError if a namespace that must exist is missing."""
+    """Return the problems that block a new stack. Raises pulumi.RunError if a required namespace is missing."""
     if not settings["create_namespace"]:
         if problem := describe_missing_namespace(cluster, settings["namespace"]):
             raise pulumi.RunError(problem)

@@ -1,4 +1,4 @@
-"""Objects of others that have one of our names. The program would change them, or use their volumes."""
+"""A check for foreign objects with names that we need. The program would overwrite them, or use their volumes."""
 
 from collections.abc import Iterator, Sequence
 
@@ -10,13 +10,13 @@ from ha_counter.names import MEMBER_NAMES, Workload
 
 
 def describe_foreign_objects(cluster: Cluster, namespace: str, snapshot_volume: str) -> str:
-    """Return why a deployment must stay out of a namespace, or "" if none of its names is taken there."""
+    """Return an error message that lists the name conflicts in a namespace, or "" if there are none."""
     record = cluster.get(record_object(namespace))
     has_count = record is not None and _is_ours(record)
     foreign = [
         f"{kind} {its_namespace}/{name}"
         for kind, its_namespace, name in fixed_names(namespace, snapshot_volume)
-        # Beside our record, the claims are ours, whatever labels others have given them since.
+        # If our record exists, the claims are ours, even if someone has changed their labels.
         if not (kind == "PersistentVolumeClaim" and has_count)
         and (live := cluster.get(named(kind, its_namespace, name))) is not None
         and not (_is_our_claim(live) if kind == "PersistentVolumeClaim" else _is_ours(live))
@@ -30,7 +30,7 @@ def describe_foreign_objects(cluster: Cluster, namespace: str, snapshot_volume: 
 
 
 def fixed_names(namespace: str, snapshot_volume: str) -> Iterator[tuple[str, str, str]]:
-    """Yield kind, namespace and name of the objects whose names others might choose, too."""
+    """Yield the kind, namespace and name of each of our objects whose name another application might also use."""
     backup = [] if snapshot_volume == "none" else [Workload.BACKUP]
     members = [f"etcd-{member}" for member in range(MAX_MEMBERS)]
     claimants = [*members, f"{Workload.BACKUP}-0"] if snapshot_volume == "claim" else members
@@ -56,7 +56,7 @@ def _is_ours(live: Object) -> bool:
 
 
 def _is_our_claim(claim: Object) -> bool:
-    """Return whether a claim has only what our StatefulSets' selectors give it. Helm's charts add an instance."""
+    """Return whether a claim is labeled as our StatefulSets label theirs. Helm charts also add an `instance` label."""
     labels = claim["metadata"].get("labels", {})
     workload = claim["metadata"]["name"].removeprefix("data-").rpartition("-")[0]
     return labels.get("app.kubernetes.io/name") == workload and "app.kubernetes.io/instance" not in labels

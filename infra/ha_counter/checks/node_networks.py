@@ -1,4 +1,4 @@
-"""A check that the setting `nodeNetworks` lets all nodes reach the NFS server, which they mount for backup."""
+"""A check that `nodeNetworks` lets every node reach the NFS server, to mount the backup service's volume."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -17,7 +17,7 @@ _CALICO_TUNNEL = re.compile(r"projectcalico\.org/IPv[46](IPIPTunnel|VXLANTunnel|
 
 
 def warnings(settings: Settings, nodes: Sequence[Node]) -> Iterator[str]:
-    """Yield a warning if nodes would reach the NFS server from addresses that `nodeNetworks` lacks."""
+    """Yield a warning if nodes would connect to the NFS server from addresses outside `nodeNetworks`."""
     if settings["snapshot_volume"] != "server" or not settings["node_networks"] or len(nodes) < 2:
         return  # a node always reaches its own pods
     networks = [ip_network(each) for each in settings["node_networks"].split(",")]
@@ -35,13 +35,15 @@ def warnings(settings: Settings, nodes: Sequence[Node]) -> Iterator[str]:
 
 
 def _source_addresses(node: Node) -> list[IPv4Address | IPv6Address]:
-    """Return the node's own address, and those of its tunnels.
+    """Return the node's own address and its tunnel addresses.
 
-    They are all of the IP version of the node's first address, which the cluster's Services have, too.
+    Only addresses of the same IP version as the node's first address are returned, because the cluster's Services use
+    that version.
     """
     own = [ip_address(each["address"]) for each in node["status"].get("addresses", []) if each["type"] == "InternalIP"]
     annotations = node["metadata"].get("annotations", {})
-    # Canal, the default of RKE2, has the annotations of both, but only flannel's tunnels.
+    # Canal, RKE2's default network plugin, sets both flannel's and Calico's annotations, but uses only flannel's
+    # tunnels.
     if _FLANNEL_BACKEND in annotations:
         pod_networks = node["spec"].get("podCIDRs", []) if annotations[_FLANNEL_BACKEND] in _FLANNEL_TUNNELS else []
         tunnels = [ip_network(each).network_address for each in pod_networks]

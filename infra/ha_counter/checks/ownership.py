@@ -1,6 +1,6 @@
-"""The stack that owns a namespace. Its name is on the controller's record, which lasts as long as the count does.
+"""Namespace ownership. The owning stack is named on the controller's record, which lasts as long as the count.
 
-The states of stacks can't tell: each stack adopts the namespace and the record, and so has them in its own state.
+Stack state can't identify the owner, because every stack adopts the namespace and the record into its own state.
 """
 
 import pulumi
@@ -8,23 +8,23 @@ import pulumi
 from ha_counter.kube.cluster import Cluster
 from ha_counter.kube.objects import is_part_of_counter, named, record_object, stateful_set
 
-# The record's annotation. Its value is PROJECT/STACK.
+# The annotation on the record that names the owner, as PROJECT/STACK.
 OWNER_ANNOTATION = "ha-counter/owner"
 
 # The label that `ENGINE=local` gives to all objects that don't outlive their stack.
 STACK_LABEL = "ha-counter/stack"
 
-# The owner of a running deployment that an earlier release made, but not with `ENGINE=local`.
+# Placeholder for the owner of a running deployment that an earlier release created without `ENGINE=local`.
 UNKNOWN_OWNER = "unknown"
 
 
 def own_name() -> str:
-    """Return the name by which the running program marks its deployment."""
+    """Return the current stack's name, in the form that the owner annotation uses."""
     return f"{pulumi.get_project()}/{pulumi.get_stack()}"
 
 
 def find_owner(cluster: Cluster, namespace: str) -> str | None:
-    """Return the owner of a namespace, or None if nothing says that it has one."""
+    """Return the stack that owns a namespace, or None if no object there indicates an owner."""
     record = cluster.get(record_object(namespace))
     if record and (owner := record["metadata"].get("annotations", {}).get(OWNER_ANNOTATION)):
         return str(owner)
@@ -39,7 +39,10 @@ def find_owner(cluster: Cluster, namespace: str) -> str | None:
 
 
 def describe_conflict(namespace: str, owner: str, stack: str, kubectl: str) -> str:
-    """Return why `stack` must leave a namespace alone. `kubectl` is that command with the options for the cluster."""
+    """Return the error message for a namespace that `stack` does not own.
+
+    `kubectl` is the beginning of a kubectl command line, with the flags that select the cluster.
+    """
     owner_in_words = "a stack of an earlier release" if owner == UNKNOWN_OWNER else f"stack {owner}"
     return (
         f"The namespace {namespace} belongs to {owner_in_words}, not to {stack}, so nothing was changed. Give this "

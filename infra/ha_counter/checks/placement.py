@@ -1,4 +1,4 @@
-"""The placement of a deployment's members: their zones and nodes, and whether one of these has the quorum."""
+"""The members' placement: their zones and nodes, and whether a single zone or node holds a quorum."""
 
 import operator
 from collections import defaultdict
@@ -10,13 +10,13 @@ from ha_counter.kube.cluster import Cluster
 from ha_counter.kube.kubeconfig import command_flags
 from ha_counter.kube.objects import selector_of, stateful_set
 
-# The largest number of members in one failure domain, by the label of the domains.
+# The maximum number of members per failure domain, keyed by topology label.
 Limits = Mapping[str, int]
 
 
 @dataclass(frozen=True)
 class Crowding:
-    """A failure domain with too many members. `domain` is its name in a sentence."""
+    """A failure domain with too many members. `domain` is its name for messages, such as "zone b"."""
 
     domain: str
     members: Sequence[int]
@@ -28,14 +28,14 @@ class Crowding:
 
 @dataclass(frozen=True)
 class Placement:
-    """The nodes of the members, and the choice that the scheduler has for a new one.
+    """The nodes that the members run on, and the scheduler's options for placing another member.
 
     Attributes:
-        size: The number of members, with those that have no node.
-        member_nodes: The nodes of the members that have one.
+        size: The number of members, including unscheduled ones.
+        member_nodes: The node of each scheduled member.
         available_nodes: The nodes that accept a member's pod now.
         limits: The limits that the scheduler enforces.
-        prefers_other_zones: Whether the scheduler spreads the members over zones. With earlier releases, it does not.
+        prefers_other_zones: Whether the scheduler spreads the members over zones. False for earlier releases.
     """
 
     size: int
@@ -45,7 +45,7 @@ class Placement:
     prefers_other_zones: bool
 
     def avoidable_crowding(self) -> Crowding | None:
-        """Return a zone or a node that has the quorum, or None if none has, or the cluster allows nothing better."""
+        """Return a zone or node that holds a quorum, or None if there is none or no better placement is possible."""
         minority = self.size // 2
         for label in (ZONE, HOSTNAME):
             crowding = find_crowding(self.member_nodes, label, minority)
@@ -54,10 +54,10 @@ class Placement:
         return None
 
     def best_nodes_for(self, member: int) -> list[str]:
-        """Return the nodes among which the scheduler would choose if this member began again without a volume.
+        """Return the nodes that the scheduler would choose from if this member were recreated without a volume.
 
-        It prefers zones and nodes with few members (`spread.py`). So it passes over a node if another one is better in
-        one respect, and no worse in the other.
+        The scheduler prefers zones and nodes with few members (`spread.py`). So a node is left out if another node has
+        fewer members by one of these two measures, and no more by the other.
         """
         others = [node for number, node in self.member_nodes.items() if number != member]
         neighbors = {
@@ -73,11 +73,14 @@ class Placement:
 
 
 def read(cluster: Cluster, namespace: str) -> Placement:
-    """Return the placement, which has no members if nothing is deployed. The user may lack the right to list nodes."""
+    """Return the placement, which is empty if nothing is deployed.
+
+    Raises CommandError, for example if the user lacks permission to list nodes.
+    """
     members = cluster.get(stateful_set(namespace))
     if members is None:
         return Placement(0, {}, [], {}, prefers_other_zones=False)
-    # The live template counts, because the config may have changed since the last deployment.
+    # Use the live pod template, because the config may have changed since the last deployment.
     pod_spec = members["spec"]["template"]["spec"]
     nodes = {node["metadata"]["name"]: node for node in cluster.list("v1", "Node")}
     node_filter = NodeFilter(pod_spec.get("nodeSelector", {}), pod_spec.get("tolerations", []))
@@ -99,7 +102,7 @@ def read(cluster: Cluster, namespace: str) -> Placement:
 
 
 def problems(cluster: Cluster, namespace: str, command_to_move: Callable[[int], str]) -> list[str]:
-    """Return a sentence if one zone or node has the quorum, and the cluster allows a better placement."""
+    """Return a warning if a single zone or node holds a quorum, although the cluster allows a better placement."""
     placement = read(cluster, namespace)
     if crowding := placement.avoidable_crowding():
         return [
@@ -111,12 +114,12 @@ def problems(cluster: Cluster, namespace: str, command_to_move: Callable[[int], 
 
 
 def move_command(context: str, namespace: str, member: int) -> str:
-    """Return the command that moves a member, as the program's messages name it."""
+    """Return the command that moves a member, for use in messages."""
     return f"ha-counter move-member {member} {command_flags(context, namespace)}"
 
 
 def find_crowding(member_nodes: Mapping[int, Node], label: str, limit: int) -> Crowding | None:
-    """Return a domain of this label with more than `limit` members, or None if there is none."""
+    """Return a failure domain with more than `limit` members, or None. `label` selects zones or nodes."""
     members_by_domain = defaultdict(list)
     for member, node in member_nodes.items():
         if domain := domain_of(node, label):
@@ -125,7 +128,7 @@ def find_crowding(member_nodes: Mapping[int, Node], label: str, limit: int) -> C
 
 
 def members_fit(members: int, nodes: Sequence[Node], limits: Limits) -> bool:
-    """Return whether so many members fit on these nodes."""
+    """Return whether this many members fit on these nodes within the limits."""
     taken: list[Node] = []
     for node in nodes:
         while len(taken) < members and _has_room(node, taken, limits):
@@ -134,7 +137,7 @@ def members_fit(members: int, nodes: Sequence[Node], limits: Limits) -> bool:
 
 
 def domain_of(node: Node, label: str) -> str:
-    """Return the node's failure domain, like "zone b" or "node worker-2". It is empty if the node has no zone."""
+    """Return the node's failure domain, like "zone b" or "node worker-2", or "" if the node lacks the zone label."""
     if label == HOSTNAME:
         return f"node {node['metadata']['name']}"
     zone = labels_of(node).get(label)

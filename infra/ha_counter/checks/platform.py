@@ -1,4 +1,4 @@
-"""The platform that images are built for. If the settings don't name one, it is that of the usable nodes."""
+"""The platform that images are built for. Unless the settings name one, it is detected from the usable nodes."""
 
 import pulumi
 
@@ -9,9 +9,9 @@ from ha_counter.kube.cluster import Cluster
 
 
 def detect_platform(settings: Settings) -> str | None:
-    """Return the platform of the cluster's nodes, or None, after a warning, if they can't be listed.
+    """Return the platform of the cluster's nodes. If the nodes can't be listed, log a warning and return None.
 
-    That happens behind some proxies. Raises pulumi.RunError as `common_platform` does.
+    Listing fails behind some proxies. Raises pulumi.RunError if the nodes have several architectures.
     """
     context = settings["context"] or None
     try:
@@ -33,7 +33,7 @@ def common_platform(nodes: list[Node], node_filter: NodeFilter, context: str | N
             f"The nodes of context {context!r} are of several architectures, and images are built for one: set "
             f"`platform` to {' or '.join(platforms)}, and pods run on those nodes only"
         )
-    # There may be no nodes yet: some clusters get their first one with the first pod.
+    # There may be no nodes yet, because some clusters create their first node only when a pod needs it.
     return platforms[0] if platforms else f"linux/{node_filter.labels.get(ARCHITECTURE, 'amd64')}"
 
 

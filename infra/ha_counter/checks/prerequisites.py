@@ -1,4 +1,7 @@
-"""Checks for problems that a cluster would report late or never. By then, the stack would have fixed some settings."""
+"""Checks for problems that a cluster would report late or never.
+
+They run first, because some settings can't be changed after the first deployment.
+"""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -28,16 +31,18 @@ _STORAGE_CLASS_HINT = (
 # The driver of EKS Auto Mode. Its nodes run Bottlerocket, and may not exist yet.
 _AUTO_MODE_DRIVER = "ebs.csi.eks.amazonaws.com"
 
-# The beginning of `osImage` on systems that never have an NFS client. "K3s" is k3d's; k3s itself runs on others.
+# `osImage` prefixes of operating systems that never have an NFS client. "K3s" is the node image of k3d. Plain k3s
+# reports the host's operating system instead.
 _SYSTEMS_WITHOUT_NFS = ("Bottlerocket", "K3s")
 
 
 def check_cluster(cluster: Cluster, settings: Settings) -> list[str]:
     """Return warnings about problems that do not prevent the deployment.
 
-    Raises pulumi.RunError with all problems that do, and what to do about each.
+    Raises pulumi.RunError with all problems that do prevent it, and how to fix each one.
     """
-    # For an account with only one namespace, it is normal that these lists are forbidden. Their checks are skipped.
+    # An account that is limited to one namespace normally can't list these kinds, so the checks that need them are
+    # skipped.
     list_all = cluster.list if settings["create_namespace"] else cluster.list_if_permitted
     all_nodes = list_all("v1", "Node")
     storage_classes = list_all("storage.k8s.io/v1", "StorageClass")
@@ -71,7 +76,7 @@ def _storage_problems(
 ) -> Iterator[str]:
     """Yield a problem for each missing StorageClass of a volume that does not exist yet.
 
-    Volumes would wait for it forever, and a stack does not allow another class once it is deployed.
+    The claims would stay pending forever, and the class can't be changed once the stack is deployed.
     """
     class_names = dict(_needed_classes(settings, cluster))
     classes = {
@@ -91,7 +96,7 @@ def _storage_problems(
 
 
 def _needed_classes(settings: Settings, cluster: Cluster) -> Iterator[tuple[str, str]]:
-    """Yield the key and the value of each StorageClass whose volumes have yet to be made."""
+    """Yield the config key and value of each StorageClass setting whose volumes don't exist yet."""
 
     def has_volumes(namespace: str, workload: str) -> bool:
         return any(claim["spec"].get("volumeName") for claim in volume_claims(cluster, namespace, workload))
@@ -106,7 +111,10 @@ def _needed_classes(settings: Settings, cluster: Cluster) -> Iterator[tuple[str,
 
 
 def _nfs_problems(settings: Settings, nodes: list[Object], drivers: set[str]) -> Iterator[str]:
-    """Yield a problem if no node can mount NFS. Backup would wait for its volume forever, and members for backup."""
+    """Yield a problem if no node can mount NFS.
+
+    The backup service would wait for its volume forever, and the members would wait for the backup service.
+    """
     systems = {node["status"]["nodeInfo"]["osImage"] for node in nodes}
     if not nodes and _AUTO_MODE_DRIVER in drivers:
         systems = {"Bottlerocket"}
@@ -117,7 +125,7 @@ def _nfs_problems(settings: Settings, nodes: list[Object], drivers: set[str]) ->
 def _nfs_client_warnings(settings: Settings, cluster: Cluster, nodes: list[Object]) -> Iterator[str]:
     """Yield a warning if nodes may lack an NFS client, unless the stack already runs.
 
-    k3s and RKE2 use the machine's own client, and many systems come without one.
+    k3s and RKE2 use the host's NFS client, and many distributions don't install one by default.
     """
     info = [node["status"]["nodeInfo"] for node in nodes]
     systems = {each["osImage"] for each in info if re.search(r"\+(k3s|rke2)", each["kubeletVersion"])}
@@ -133,14 +141,14 @@ def _mounts_nfs(settings: Settings) -> bool:
 
 
 def _priority_problems(settings: Settings, priority_classes: Sequence[Object]) -> Iterator[str]:
-    """Yield a problem if the PriorityClass is missing. An update would delete pods whose successors are rejected."""
+    """Yield a problem if the PriorityClass is missing. An update would delete pods, and fail to recreate them."""
     name, names = settings["priority_class_name"], sorted(each["metadata"]["name"] for each in priority_classes)
     if name not in names:
         yield f"priority: there is no PriorityClass {name!r}; create it, or set priorityClassName to one of {names}"
 
 
 def _delivery_problems(settings: Settings) -> Iterator[str]:
-    """Yield a problem if images can't be loaded into the cluster. A build would show it only after minutes."""
+    """Yield a problem if images can't be loaded into the cluster, so that the user doesn't wait for a build first."""
     if settings["image_delivery"] == "load":
         try:
             loader_command(settings["context"], settings["kubeconfig"])
@@ -151,7 +159,7 @@ def _delivery_problems(settings: Settings) -> Iterator[str]:
 def _member_problems(settings: Settings, cluster: Cluster) -> Iterator[str]:
     """Yield a problem if the number of members has changed since the deployment was taken down.
 
-    The newest increments may be on any of their volumes, so all members must come back.
+    The newest increments may be on any of the retained volumes, so all previous members must start again.
     """
     namespace, members = settings["namespace"], settings["etcd_members"]
     claims = volume_claims(cluster, namespace)

@@ -1,4 +1,7 @@
-"""Rollouts of workloads: whether all pods are new and ready, and if not, why. All functions raise CommandError."""
+"""Rollout status: whether all pods of a workload are updated and ready, and if not, why.
+
+Functions that query the cluster raise CommandError.
+"""
 
 import re
 from collections.abc import Iterator
@@ -7,14 +10,14 @@ from ha_counter.kube.cluster import Cluster, Object, describe, is_ready
 
 KINDS = ("Deployment", "StatefulSet")
 
-# Events that are no warnings, but say why a claim has no volume.
+# Reasons of events that are not warnings, but explain why a claim has no volume.
 _WAITING_REASONS = ("FailedBinding", "ExternalProvisioning")
 
-# Warnings that only say that a pod waits. Another warning says why.
+# Warnings that only say that a pod is waiting. A separate warning gives the cause.
 _VAGUE_WARNING = re.compile(r"Error: \w+$|Unable to attach or mount volumes")
 
-# A mount fails like this if the node has no NFS client, or no kernel module. Other failures are normal while the server
-# starts.
+# The mount errors of a node that lacks an NFS client or the kernel module. Other mount errors are normal while the NFS
+# server starts.
 _NO_NFS_CLIENT = re.compile(r"-t nfs.*(bad option|unknown filesystem type|No such device|not supported)", re.DOTALL)
 _NFS_ADVICE = "where nodes can't mount NFS, set `snapshotVolume` to `claim` or `none`"
 
@@ -45,7 +48,7 @@ def describe_progress(live: Object) -> str:
 def ready_pods(live: Object) -> int:
     """Return how many pods of the newest revision are ready.
 
-    All older pods are assumed to be ready, as they mostly are.
+    The status doesn't count ready pods by revision, so this assumes that all older pods are ready. They usually are.
     """
     status = _status(live)
     older = status.get("replicas", 0) - status.get("updatedReplicas", 0)
@@ -53,7 +56,7 @@ def ready_pods(live: Object) -> int:
 
 
 def _status(live: Object) -> dict[str, int]:
-    """Return the status, or nothing if it is still that of an older version of the object."""
+    """Return the status, or {} if it still describes an older generation of the object."""
     status: dict[str, int] = live.get("status", {})
     return status if status.get("observedGeneration", 0) >= live["metadata"]["generation"] else {}
 
@@ -61,8 +64,8 @@ def _status(live: Object) -> dict[str, int]:
 def reasons(cluster: Cluster, live: Object) -> Iterator[str]:
     """Yield the reasons why pods are not ready.
 
-    They come from these pods' last failures and events, and from events of their claims without a volume, and of the
-    objects that create the pods.
+    The sources are the unready pods' last container failures, and the events of these pods, of their unbound claims,
+    and of the workload and its ReplicaSets.
     """
     namespace, selector = live["metadata"]["namespace"], _selector(live)
     creators = [live, *cluster.list("apps/v1", "ReplicaSet", namespace, selector)]
@@ -92,7 +95,7 @@ def reasons(cluster: Cluster, live: Object) -> Iterator[str]:
 
 
 def _is_over(event: Object, subject: Object) -> bool:
-    """Return whether an object has got past an event's problem. Events stay for an hour."""
+    """Return whether the problem that an event reports has been resolved. Kubernetes keeps events for an hour."""
     spec, status = subject["spec"], subject.get("status", {})
     are_running = ["running" in container["state"] for container in status.get("containerStatuses", [])]
     match event["reason"]:
@@ -108,7 +111,7 @@ def _is_over(event: Object, subject: Object) -> bool:
 
 
 def _last_failures(pod: Object) -> Iterator[str]:
-    """Yield how each container of a pod has failed last, with the last line of its log."""
+    """Yield the most recent failure of each of a pod's containers, with the last line of its log."""
     containers = pod.get("status", {}).get("containerStatuses", [])
     for container in containers:
         end = container["state"].get("terminated") or container.get("lastState", {}).get("terminated")
@@ -120,9 +123,9 @@ def _last_failures(pod: Object) -> Iterator[str]:
 
 
 def _is_stuck_on_old_revision(live: Object, pod: Object) -> bool:
-    """Whether Kubernetes fails to replace an unready pod: a StatefulSet's only one, with an older revision.
+    """Whether an unready pod is outdated, is its StatefulSet's only pod, and is not being replaced.
 
-    Kubernetes 1.35.0 to 1.35.3 leave such a pod (https://github.com/kubernetes/kubernetes/issues/137409). Other
+    Kubernetes 1.35.0 to 1.35.3 never replace such a pod (https://github.com/kubernetes/kubernetes/issues/137409). Other
     versions delete it at once.
     """
     newest = live.get("status", {}).get("updateRevision")
@@ -139,9 +142,9 @@ def _relevance(event: Object) -> int:
 
 
 def is_pulling(cluster: Cluster, live: Object) -> bool:
-    """Whether a pod pulls an image for the first time, which takes long over a slow line.
+    """Whether a pod is making its first attempt to pull an image, which can take long on a slow connection.
 
-    Repeated pulls do not count, because they follow a failed one.
+    Retries don't count, because they mean that a pull has failed.
     """
     last = {_subject_uid(event): (event["reason"], event.get("count")) for event in _events(cluster, live)}
     return any(last.get(pod["metadata"]["uid"]) == ("Pulling", 1) for pod in _unready(cluster, live))
@@ -166,5 +169,5 @@ def _events(cluster: Cluster, live: Object) -> list[Object]:
 
 
 def _subject_uid(event: Object) -> str:
-    """Return the UID of the object that an event is about. Another pod may have had the same name."""
+    """Return the UID of the object that an event is about. The name is ambiguous, because pod names are reused."""
     return str(event["involvedObject"].get("uid"))

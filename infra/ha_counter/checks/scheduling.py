@@ -15,16 +15,16 @@ from ha_counter.kube.objects import named
 
 
 def node_filter(settings: Settings) -> NodeFilter:
-    """Return the filter that all pods get with these settings."""
+    """Return the node selector and tolerations that all pods get with these settings."""
     configured = parse_filter(settings["node_selector"], settings["tolerations"])
     platform_labels = node_selector(settings["platform"]) if settings["platform"] else {}
     return NodeFilter({**platform_labels, **configured.labels}, configured.tolerations)
 
 
 def check(cluster: Cluster, settings: Settings, nodes: Sequence[Node]) -> tuple[list[str], list[str]]:
-    """Return the problems that prevent the deployment, and warnings. `nodes` are all of the cluster's.
+    """Return the problems that prevent the deployment, and the warnings. `nodes` must be all nodes of the cluster.
 
-    A lack of nodes is only a warning where the cluster may add them for pending pods.
+    Missing nodes are only a warning if the cluster may add nodes for pending pods.
     """
     usable = node_filter(settings).usable(nodes)
     member_volumes, snapshot_volumes = _volumes(cluster, settings)
@@ -40,14 +40,15 @@ def check(cluster: Cluster, settings: Settings, nodes: Sequence[Node]) -> tuple[
 
 
 def _is_in_fixed_cluster(node: Node) -> bool:
-    """Return whether the node is of a kind or minikube cluster, which keeps the nodes that it was created with."""
+    """Return whether the node belongs to a kind or minikube cluster. These clusters don't add nodes on their own."""
     return node.get("spec", {}).get("providerID", "").startswith("kind://") or "minikube.k8s.io/name" in labels_of(node)
 
 
 def _makes_nodes_on_demand(nodes: Sequence[Node]) -> bool:
     """Return whether the cluster creates nodes with the zone and the labels that pending pods ask for.
 
-    Karpenter does, which is also part of EKS Auto Mode. So does GKE Autopilot, whose nodes' names begin with `gk3-`.
+    Karpenter does this, and so does EKS Auto Mode, which includes it. So does GKE Autopilot, whose node names begin
+    with `gk3-`.
     """
     return not nodes or any(
         "karpenter.sh/nodepool" in labels_of(node) or node["metadata"]["name"].startswith("gk3-") for node in nodes
@@ -55,8 +56,8 @@ def _makes_nodes_on_demand(nodes: Sequence[Node]) -> bool:
 
 
 def _has_autoscaler(cluster: Cluster) -> bool:
-    """Return whether cluster-autoscaler runs. It adds nodes to a pool for pending pods, even to one that has none."""
-    with suppress(CommandError):  # the user may not read that namespace
+    """Return whether cluster-autoscaler runs. It adds nodes for pending pods, even to an empty node pool."""
+    with suppress(CommandError):  # the user may lack permission to read kube-system
         return cluster.get(named("ConfigMap", "kube-system", "cluster-autoscaler-status")) is not None
     return False
 
@@ -86,14 +87,14 @@ def _no_suitable_nodes(settings: Settings, usable: Sequence[Node]) -> Iterator[s
 
 
 def _volumes(cluster: Cluster, settings: Settings) -> tuple[dict[int, Volume], dict[str, Volume]]:
-    """Return the existing volumes that pods will use: the members' by number, and the snapshots' by claim."""
+    """Return the existing member volumes by member number, and the existing snapshot volumes by claim name."""
     namespace = settings["namespace"]
     snapshot_claims = {
         "server": {"data-nfs-0": f"{namespace}-nfs"},
         "claim": {settings["snapshot_claim"] or "data-etcd-backup-0": namespace},
     }.get(settings["snapshot_volume"], {})
     members, snapshots = {}, {}
-    with suppress(CommandError):  # the user may not read volumes, which belong to no namespace
+    with suppress(CommandError):  # the user may lack permission to read PersistentVolumes
         for member in range(settings["etcd_members"]):
             if volume := volume_of(cluster, namespace, f"data-etcd-{member}"):
                 members[member] = volume
@@ -104,7 +105,7 @@ def _volumes(cluster: Cluster, settings: Settings) -> tuple[dict[int, Volume], d
 
 
 def _crowded_volumes(settings: Settings, volumes: Mapping[int, Volume], nodes: Sequence[Node]) -> Iterator[str]:
-    """Yield a problem if volumes keep more members in one zone or on one node than `spread` allows."""
+    """Yield a problem if existing volumes pin more members to one zone or node than `spread` allows."""
     spread = settings["spread"]
     for label, limit in member_limits(spread, settings["etcd_members"]).items():
         fixed_members = {}
@@ -124,9 +125,10 @@ def _crowded_volumes(settings: Settings, volumes: Mapping[int, Volume], nodes: S
 def _excluded_volumes(
     settings: Settings, members: Mapping[int, Volume], snapshots: Mapping[str, Volume], nodes: Sequence[Node]
 ) -> Iterator[str]:
-    """Yield a problem for each volume that only nodes can use on which pods may not run.
+    """Yield a problem for each volume that is accessible only from nodes on which our pods may not run.
 
-    A volume without any node is no problem of the config. Its node is lost, and an update may be urgent.
+    A volume that no node can access is not reported. Its node is lost, which is not a config error, and must not block
+    an urgent update.
     """
     pods_filter = node_filter(settings)
     move_command = partial(placement.move_command, settings["context"], settings["namespace"])

@@ -1,4 +1,4 @@
-"""The nodes that can use a volume. A cloud's volume belongs to a zone, and a local one to a node."""
+"""The nodes that can use a volume. A cloud volume is tied to a zone, and a local volume to a node."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -17,16 +17,16 @@ class Volume:
 
     @property
     def is_exclusive(self) -> bool:
-        """Whether only one node at a time can use it."""
+        """Whether only one node at a time can use the volume."""
         return "ReadWriteMany" not in self.spec["accessModes"]
 
     @property
     def is_zonal(self) -> bool:
-        """Whether it belongs to a zone. Storage drivers may have their own label for that: `topology.gke.io/zone`."""
+        """Whether the volume is tied to a zone. Drivers may use their own zone label, like `topology.gke.io/zone`."""
         return any(each["key"].endswith("/zone") for term in self._terms for each in term.get("matchExpressions", []))
 
     def nodes_with_access(self, nodes: Sequence[Node]) -> list[Node]:
-        """Return the nodes that can use it."""
+        """Return the nodes that can use the volume."""
         return [node for node in nodes if not self._terms or any(all(_matches(term, node)) for term in self._terms)]
 
     @property
@@ -36,7 +36,10 @@ class Volume:
 
 
 def volume_of(cluster: Cluster, namespace: str, claim: str) -> Volume | None:
-    """Return a claim's volume, or None if it has none. The user may lack the right to read volumes."""
+    """Return a claim's volume, or None if it has none.
+
+    Raises CommandError, for example if the user lacks permission to read PersistentVolumes.
+    """
     live_claim = cluster.get(named("PersistentVolumeClaim", namespace, claim))
     name = live_claim and live_claim["spec"].get("volumeName")
     live = cluster.get(named("PersistentVolume", "", name)) if name else None
@@ -44,7 +47,7 @@ def volume_of(cluster: Cluster, namespace: str, claim: str) -> Volume | None:
 
 
 def _matches(term: Object, node: Node) -> Iterator[bool]:
-    """Yield for each requirement of a term whether the node meets it. `Gt` and `Lt` count as met."""
+    """Yield whether the node meets each requirement of a node selector term. `Gt` and `Lt` always count as met."""
     values = {**labels_of(node), "metadata.name": node["metadata"]["name"]}
     for requirement in (*term.get("matchExpressions", []), *term.get("matchFields", [])):
         value = values.get(requirement["key"])

@@ -1,4 +1,7 @@
-"""A look at the cluster while Pulumi deploys. The provider's own wait only knows that a workload is not ready yet."""
+"""Polling of the cluster while Pulumi deploys, to explain delays.
+
+The Kubernetes provider itself only reports that a workload is not ready yet.
+"""
 
 import asyncio
 import re
@@ -20,14 +23,16 @@ from ha_counter.kube.kubeconfig import command_flags
 from ha_counter.kube.objects import PART_OF_SELECTOR, named, selector_of
 from ha_counter.names import PORTS, Workload
 
-# Seconds between two looks, and for which a problem must last before it is a warning. Most end by themselves sooner.
+# Polling interval, in seconds.
 INTERVAL = 5.0
+
+# Warn only about problems that last this many seconds. Most problems resolve on their own sooner.
 MIN_PROBLEM_DURATION = 15.0
 
 # Polling interval, in seconds, for the short waits at the end: for old replicas, and for the first upload.
 _QUICK_INTERVAL = 0.5
 
-# Pods fail their probes while they start, and while they wait for others.
+# Failed probes are not reported, because they are normal while pods start or wait for other pods.
 _FAILED_PROBE = re.compile(r"\S+: (Readiness|Startup) probe ")
 
 
@@ -38,8 +43,8 @@ async def watch(
     members: pulumi.Resource,
     replicas: apps.Deployment,
 ) -> None:
-    """Warn about lasting problems until Pulumi is done with the replicas. Then wait for old ones to end, and warn if
-    backup can't use its bucket.
+    """Warn about persistent problems until Pulumi has deployed the replicas. Then wait for the old replicas to
+    terminate, and warn if the backup service can't use its bucket.
 
     Raises pulumi.RunError if the replicas exist only in the stack's state.
     """
@@ -50,7 +55,8 @@ async def watch(
     deployed = {each: asyncio.ensure_future(each.urn.future()) for each in (backup, members, replicas) if each}
     all_deployed = asyncio.gather(*deployed.values())
     while not (await asyncio.wait([all_deployed], timeout=INTERVAL))[0]:
-        # Until backup is deployed, the controller would only advise people to repair it.
+        # Query the controller only once the backup service is deployed. Before that, the controller would only advise
+        # repairing the backup service.
         asks_controller = (backup is None or deployed[backup].done()) and not deployed[members].done()
         for warning in await asyncio.to_thread(watcher.new_warnings, asks_controller):
             pulumi.log.warn(warning)
@@ -58,7 +64,7 @@ async def watch(
     # Without a UID, no cluster has created the Deployment: `--target` has skipped it, or this is a test with mocks.
     if not await replicas.metadata.apply(lambda metadata: metadata and metadata.get("uid")).future():
         return
-    with suppress(CommandError):  # the user may not list pods
+    with suppress(CommandError):  # the user may lack permission to list pods
         await asyncio.to_thread(watcher.require_replicas)
         for warning in await asyncio.to_thread(watcher.wait_for_old_replicas):
             pulumi.log.warn(warning)
@@ -69,12 +75,12 @@ async def watch(
 
 
 class _Watcher:
-    """Asks the cluster about one deployment. Its methods block."""
+    """A poller of one deployment's state in the cluster. Its methods block."""
 
     def __init__(self, kubeconfig: str, context: str, namespace: str) -> None:
         self._address = context, kubeconfig
         self._namespace = namespace
-        self._first_seen: dict[str, float] = {}  # by the subject of each present problem
+        self._first_seen: dict[str, float] = {}  # keyed by the subject of each current problem
         self._reported: set[str] = set()
 
     @cached_property
@@ -82,7 +88,7 @@ class _Watcher:
         return Cluster(*self._address)
 
     def new_warnings(self, asks_controller: bool) -> list[str]:
-        """Return the problems that have lasted long enough, each one once."""
+        """Return the problems that have lasted long enough, and that have not been reported yet."""
         problems = dict([*self._problems_of_pods(), *(self._urgent_message() if asks_controller else ())])
         now = time.monotonic()
         self._first_seen = {subject: self._first_seen.get(subject, now) for subject in problems}
@@ -91,7 +97,7 @@ class _Watcher:
         return [problems[subject] for subject in sorted(new)]
 
     def require_replicas(self) -> None:
-        """Raise pulumi.RunError if the cluster lacks what Pulumi has deployed. Raises CommandError, too."""
+        """Raise pulumi.RunError if the counter's Deployment is missing from the cluster. Also raises CommandError."""
         if self._cluster.get(named("Deployment", self._namespace, "counter-deployment")) is None:
             raise pulumi.RunError(
                 f"The stack's state has the counter, but the namespace {self._namespace} of {self._cluster.context} "
@@ -100,9 +106,9 @@ class _Watcher:
             )
 
     def wait_for_old_replicas(self) -> list[str]:
-        """Wait for the replicas that are stopping, as they still serve by the old settings. Raises CommandError.
+        """Wait for terminating replicas, because they still serve with the old settings. Raises CommandError.
 
-        Returns a warning for each one that is left after its grace period.
+        Returns a warning for each replica that is still there after its grace period.
         """
         deadline = time.monotonic() + max(map(_remaining_grace, self._stopping_replicas()), default=0)
         while (stopping := self._stopping_replicas()) and time.monotonic() < deadline:
@@ -114,9 +120,10 @@ class _Watcher:
         ]
 
     def lasting_bucket_problem(self) -> str:
-        """Return why backup can't use its bucket, or "" as soon as it can. Raises CommandError.
+        """Return why the backup service can't use its bucket, or "" as soon as it can. Raises CommandError.
 
-        A backup pod that has just started needs some seconds to find out, and its first attempts may fail.
+        This polls for a while, because a new backup pod needs a few seconds to reach the bucket, and its first attempts
+        may fail.
         """
         deadline = time.monotonic() + MIN_PROBLEM_DURATION
         while bucket := self._status_of(Workload.BACKUP).get("offsite"):
@@ -134,16 +141,20 @@ class _Watcher:
         return [pod for pod in pods if "deletionTimestamp" in pod["metadata"] and pod["status"]["phase"] == "Running"]
 
     def _problems_of_pods(self) -> Iterator[tuple[str, str]]:
-        """Yield why pods are not ready. The subject is a reason's first word, because its details change."""
+        """Yield a subject and a message for each reason why a pod is not ready.
+
+        The subject identifies the problem across polls. It is the reason's first word, the object's name, because the
+        details change.
+        """
         for namespace in (self._namespace, f"{self._namespace}-nfs"):
-            with suppress(CommandError):  # the user may not list pods, or has no access to this namespace
+            with suppress(CommandError):  # the user may lack permission to list pods in this namespace
                 for workload in rollouts.unfinished(self._cluster, namespace, PART_OF_SELECTOR):
                     for reason in rollouts.reasons(self._cluster, workload):
                         if not _FAILED_PROBE.match(reason):
                             yield reason.split()[0], f"{workload['metadata']['name']} is not ready yet. {reason}"
 
     def _urgent_message(self) -> Iterator[tuple[str, str]]:
-        """Yield the controller's message if it is urgent. It is its own subject."""
+        """Yield a subject and a warning if the controller's message is urgent. The subject is the whole message."""
         with suppress(CommandError):
             status = self._status_of(Workload.CONTROLLER)
             if status.get("urgent"):
@@ -157,13 +168,16 @@ class _Watcher:
         return self._cluster.find(path, service) or {}
 
     def _add_context(self, message: str) -> str:
-        """Add the context to the commands in a pod's message, which name only the namespace."""
+        """Add `--context` to the commands in a pod's message. Pods know only their namespace."""
         flags = command_flags(self._cluster.context.name, self._namespace)
         return message.replace(command_flags("", self._namespace), flags)
 
 
 def _remaining_grace(pod: Object) -> float:
-    """Return the seconds until a stopping pod is killed, but at most its grace period, as our clock may be slow."""
+    """Return the seconds until a terminating pod is killed.
+
+    The result is capped at the grace period, because this machine's clock may be behind the cluster's.
+    """
     metadata = pod["metadata"]
     remaining = datetime.fromisoformat(metadata["deletionTimestamp"]) - datetime.now(UTC)
     return min(remaining.total_seconds(), float(metadata["deletionGracePeriodSeconds"]))

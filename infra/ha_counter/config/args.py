@@ -1,4 +1,4 @@
-"""The types of the component's arguments. `Settings` has the same keys, with the types of their values once known."""
+"""The types of the component's arguments. `Settings` has the same keys, with the types of the resolved values."""
 
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Required, TypedDict
@@ -8,14 +8,17 @@ if TYPE_CHECKING:
 else:
 
     class Input:
-        """Pulumi makes the schema for other languages from these types. There, the arguments are plain values."""
+        """A runtime stand-in that turns `Input[T]` into `T`.
+
+        Pulumi generates the schema for other languages from these types, and there the arguments are plain values.
+        """
 
         def __class_getitem__(cls, plain_type: type) -> type:
             return plain_type
 
 
 class ClientArgs(TypedDict, total=False):
-    """A client: the hashes of its tokens, and the patterns of the counters that it may count, or only read."""
+    """A client: its token hashes, and name patterns for the counters that it may increment, or only read."""
 
     tokens: Required[Input[Sequence[Input[str]]]]
     count: Input[Sequence[Input[str]]]
@@ -23,9 +26,9 @@ class ClientArgs(TypedDict, total=False):
 
 
 class HaCounterArgs(TypedDict, total=False):
-    """The config's keys in snake case. Those that are left out have their defaults.
+    """The config keys in snake case. Omitted keys get their defaults.
 
-    Those that decide which resources or pods exist can't be Outputs.
+    Arguments that decide which resources or pods exist can't be Outputs.
     """
 
     context: Input[str]

@@ -1,4 +1,4 @@
-"""The settings of the bucket that has the copy outside the cluster. Their keys begin with `offsite`."""
+"""The settings for the bucket, which holds the copy outside the cluster. Their config keys begin with `offsite`."""
 
 import re
 import ssl
@@ -16,14 +16,14 @@ REHEARSAL_NOTICE = (
 
 @dataclass(frozen=True)
 class BucketServer:
-    """The server that has the bucket. `host` is its name or its IP address."""
+    """The server that hosts the bucket. `host` is its name or its IP address."""
 
     host: str | IPv4Address | IPv6Address
     port: int
 
 
 def clean(key: str, text: str) -> str:
-    """Return a setting's text without the spaces, the quotes and the final slash that were copied along with it."""
+    """Return a setting's text without copy-and-paste leftovers: surrounding spaces, quotes and a trailing slash."""
     text = re.sub(r"""^(["'])(.*)\1$""", r"\2", text.strip()).strip()
     if key in ("offsiteUrl", "offsiteEndpoint") and (url := re.fullmatch(r"(\w+)://(.+?)/*", text)):
         return f"{url[1].lower()}://{url[2]}"
@@ -31,7 +31,7 @@ def clean(key: str, text: str) -> str:
 
 
 def check_authority(text: str) -> None:
-    """Raise ValueError unless the text is empty, or has certificates as PEM and no private key."""
+    """Raise ValueError unless the text is empty, or contains PEM certificates and no private key."""
     if "PRIVATE KEY" in text:
         raise ValueError("it has a private key")
     if text:
@@ -42,7 +42,7 @@ def check_authority(text: str) -> None:
 
 
 def parse_endpoint(text: str) -> BucketServer:
-    """Return the server that `offsiteEndpoint` names, or Amazon's for "". Raises ValueError if pods can't use it."""
+    """Return the server that `offsiteEndpoint` names, or Amazon S3 for "". Raises ValueError if pods can't use it."""
     if not re.fullmatch(r"|https?://([\w.-]+|\[[0-9a-fA-F:.]+\])(:[1-9][0-9]*)?", text, re.ASCII):
         raise ValueError("the endpoint is not the URL of a server")
     url = urlsplit(text or "https://s3.amazonaws.com")

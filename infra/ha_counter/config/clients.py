@@ -1,6 +1,6 @@
 """The setting `clients`: who may count and read which counters. `app/counter/http/access.py` enforces it.
 
-No message quotes what stands under `tokens`, or in the place of a client, because it may be a token.
+Error messages never quote a value under `tokens`, or a malformed client entry, because either may be a real token.
 """
 
 import hashlib
@@ -9,14 +9,15 @@ import re
 from collections.abc import Iterator
 from typing import Any, TypedDict
 
-# The default. It is not "", because that is what Pulumi makes of a `clients:` whose last client was removed.
+# The default. It is not "", because Pulumi passes "" for a `clients:` whose last client was removed, and that must not
+# open the counter to everybody.
 EVERYBODY = "everybody"
 
 _CLIENT_NAME = re.compile("[A-Za-z0-9._-]{1,63}")
 _PATTERN = re.compile(r"(?!\.\.?$)[A-Za-z0-9._~-]{0,100}\*?")
 _HASH = re.compile("sha256:[0-9a-f]{64}")
 
-# What `printf` and `echo` give to `sha256sum` if the variable with the token is not set.
+# The hashes that result from piping `printf` or `echo` into `sha256sum` while the token's shell variable is unset.
 _HASHES_OF_NOTHING = {f"sha256:{hashlib.sha256(nothing).hexdigest()}" for nothing in (b"", b"\n")}
 
 
@@ -29,7 +30,7 @@ class Client(TypedDict):
 
 
 def parse_clients(text: str) -> dict[str, Client]:
-    """Return the clients by name, or none if no token is needed. The text must have no `client_problems`."""
+    """Return the clients by name, or {} if no token is needed. The text must have passed `client_problems`."""
     entries = {} if text == EVERYBODY else json.loads(text)
     return {
         name: {"tokens": _hashes(entry), "count": _items(entry, "count"), "read": _items(entry, "read")}
@@ -38,7 +39,7 @@ def parse_clients(text: str) -> dict[str, Client]:
 
 
 def client_problems(text: str) -> Iterator[str]:
-    """Yield a sentence for each mistake in the setting, whose text is JSON."""
+    """Yield a message for each mistake in the setting. `text` is its value as JSON."""
     if text == EVERYBODY:
         return
     try:
@@ -62,7 +63,7 @@ def client_problems(text: str) -> Iterator[str]:
 
 
 def _token_problems(name: str, hashes: list[str], owners: dict[str, str]) -> Iterator[str]:
-    """Yield the mistakes in a client's tokens, and add these to `owners`."""
+    """Yield the mistakes in a client's token hashes, and add the valid hashes to `owners`."""
     if not hashes:
         yield f"clients.{name}.tokens is not set: it must list a token's hash, as `ha-counter token` prints it"
     for index, token_hash in enumerate(hashes):
@@ -80,7 +81,8 @@ def _token_problems(name: str, hashes: list[str], owners: dict[str, str]) -> Ite
 
 def _right_problems(name: str, entry: dict[str, Any]) -> Iterator[str]:
     if entry.keys() - Client.__annotations__:
-        # A token or its hash becomes a key if it lacks the `- ` before it, and so the keys are not quoted.
+        # The message doesn't quote the unknown key, because YAML may parse a token or a hash as a key if the `- `
+        # before it is missing.
         yield f"clients.{name} has an unknown key: it may have only `tokens`, `count` and `read`"
     elif not _items(entry, "count") and not _items(entry, "read"):
         yield f"clients.{name} may do nothing: it must have `count` or `read`, with a list of counters"
@@ -98,6 +100,6 @@ def _hashes(entry: dict[str, Any]) -> list[str]:
 
 
 def _items(entry: dict[str, Any], key: str) -> list[Any]:
-    """Return one of a client's lists. People also write a single item without brackets."""
+    """Return one of a client's lists. A single item without brackets is accepted, too."""
     value = entry.get(key)
     return value if isinstance(value, list) else [] if value is None else [value]

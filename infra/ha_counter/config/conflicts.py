@@ -1,4 +1,4 @@
-"""The rules that concern several settings together. `texts` are the values that are valid by themselves."""
+"""Rules that involve several settings. `texts` holds the values that are valid individually, by config key."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
@@ -36,7 +36,8 @@ def required_keys(texts: Mapping[str, str]) -> Iterator[str]:
 def required_bucket_keys(texts: Mapping[str, str], outputs: Iterable[str]) -> Sequence[str]:
     """Return the keys that a bucket needs, if any of its settings is given.
 
-    Without access keys, backup's S3 client would ask the node's metadata service for the node's own.
+    Access keys are required, because without them the backup service's S3 client would request the node's credentials
+    from the metadata service.
     """
     given = [*outputs, *(key for key, text in texts.items() if text not in ("", "false") and key in KEYS)]
     return (
@@ -52,7 +53,10 @@ def _bucket_without_backup(texts: Mapping[str, str], required: Sequence[str]) ->
 
 
 def rehearsal_on_export(texts: Mapping[str, str]) -> Iterator[str]:
-    """Yield a problem if a rehearsal may share production's volume, where its snapshots would pass for newer data."""
+    """Yield a problem if a rehearsal might share production's volume.
+
+    Production would mistake the rehearsal's snapshots for newer data.
+    """
     if (texts.get("offsiteReadOnly"), texts.get("snapshotVolume")) == ("true", "export"):
         yield (
             "snapshotVolume is 'export': it must be claim or server, since offsiteReadOnly is 'true', and a rehearsal "
@@ -77,7 +81,7 @@ def _ignored(texts: Mapping[str, str]) -> Iterator[str]:
 
 
 def _too_large(texts: Mapping[str, str]) -> Iterator[str]:
-    """Yield a problem for each request above its limit, which Kubernetes would reject."""
+    """Yield a problem for each resource request that exceeds its limit, which Kubernetes would reject."""
     for key, text in texts.items():
         limit = key.removesuffix("Request") + "Limit"
         if key.endswith("Request") and limit in texts and parse_quantity(text) > parse_quantity(texts[limit]):

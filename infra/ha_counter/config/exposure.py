@@ -1,4 +1,4 @@
-"""Warnings about settings that leave the count open to more people than they seem to, and about a rehearsal."""
+"""Warnings about settings that expose the count more widely than the user may expect, and about rehearsals."""
 
 from collections.abc import Iterator
 
@@ -9,13 +9,14 @@ from ha_counter.config.settings import Settings
 
 
 def warn_about_exposure(settings: Settings) -> None:
-    # All settings are read first, because `resolved` may call this again.
+    # Collect all warnings before logging any. `resolved` restarts this function whenever it reads an Output, so
+    # warnings would otherwise be logged twice.
     for warning in [*exposure_warnings(settings), *([REHEARSAL_NOTICE] if settings["offsite_read_only"] else [])]:
         pulumi.log.warn(warning)
 
 
 def exposure_warnings(settings: Settings) -> Iterator[str]:
-    """Yield a sentence for each way to the count that needs no token, unless it is what the user has asked for."""
+    """Yield a warning for each way to access the count without a token, unless the user evidently intends it."""
     if not settings["clients"]:
         if settings["service_type"] == "LoadBalancer":
             yield "a LoadBalancer is usually public, and everybody who reaches it can count. Set `clients`"

@@ -1,4 +1,4 @@
-"""Each key of the config, with its rule and its other properties.
+"""The config keys, each with its validation rule and other properties.
 
 This module must not import Pulumi, which would delay every `make` command by a second.
 """
@@ -23,8 +23,8 @@ from ha_counter.config.rules import (
 )
 from ha_counter.config.settings import MAX_MEMBERS
 
-# The smallest size of a volume. The Raft log grows to 400 MB, whatever etcd stores: with 448Mi, a member's volume was
-# full after 110,000 writes.
+# The minimum volume size. The Raft log grows to 400 MB, however little etcd stores. A member's volume of 448Mi was full
+# after 110,000 writes.
 MIN_STORAGE = "512Mi"
 
 
@@ -33,12 +33,13 @@ class Key:
     """The properties of a setting.
 
     Attributes:
-        rule: The values that it may have.
-        is_secret: Whether no message may quote its value, and no command line may contain it.
-        fixed_because: Why it can't change while the stack is deployed, or "" if it can.
-        is_structural: Whether it decides which resources or pods exist, and so can't be an Output.
-        is_inspected: Whether the checks of the cluster read it. They wait for no other Outputs, such as images.
-        only_with: Another key, and the value that it must have. Otherwise this key would be ignored.
+        rule: The rule for valid values.
+        is_secret: Whether the value must stay out of messages and command lines.
+        fixed_because: Why the value can't change while the stack is deployed, or "" if it can.
+        is_structural: Whether the value decides which resources or pods exist, and so can't be an Output.
+        is_inspected: Whether the preflight checks read the value. They don't wait for Outputs in other settings, such
+            as image references.
+        only_with: Another config key, and the value that it must have for this setting to take effect.
     """
 
     rule: Rule
@@ -51,7 +52,8 @@ class Key:
 
 _WORKLOADS = ("counter", "etcd", "controller", "backup", "nfs")
 
-# Live stacks may have less than MIN_STORAGE. New ones get a separate check.
+# The message names MIN_STORAGE, but the rule accepts any size, because live stacks may have smaller volumes.
+# `volume_size_problems` enforces the minimum for new stacks.
 _VOLUME_SIZE = replace(quantity("bytes", "1"), allowed=quantity("bytes", MIN_STORAGE).allowed)
 _STORAGE_CLASS = matching('the name of a StorageClass, or "" for the cluster\'s default', f"|{HOST}")
 
@@ -65,7 +67,7 @@ KEYS = {
         fixed_because="a stack stays in its cluster",
         is_inspected=True,
     ),
-    # The program runs in infra/, so a relative path would mean another file than it seems to.
+    # Relative paths are rejected, because the program runs in infra/, and not in the user's working directory.
     "kubeconfig": Key(
         matching(
             """an absolute path, the file's content, or "" for the one that kubectl would take""",
@@ -73,7 +75,7 @@ KEYS = {
         ),
         is_inspected=True,
     ),
-    # Four characters shorter than Kubernetes allows: the NFS server's namespace is called the same plus "-nfs".
+    # Four characters shorter than Kubernetes allows, because the NFS server's namespace appends "-nfs" to this name.
     "namespace": Key(
         matching("up to 59 of a-z, 0-9 and inner hyphens", rf"(?=.{{1,59}}$){LABEL}"),
         fixed_because="in another one the count would restart",
@@ -193,7 +195,8 @@ KEYS = {
         only_with=("offsiteReadOnly", "false"),
     ),
     "offsiteReadOnly": Key(one_of("true", "false")),
-    # The controller needs most to start: 1.1 s of processor time within 60 s, and more than 64Mi.
+    # The minimum limits suit the controller, which needs the most to start: 1.1 s of CPU time within 60 s, and more
+    # than 64Mi of memory.
     **{f"{workload}CpuRequest": Key(quantity("cores", "1m")) for workload in _WORKLOADS},
     **{f"{workload}CpuLimit": Key(quantity("cores", "50m")) for workload in _WORKLOADS},
     **{f"{workload}MemoryRequest": Key(quantity("bytes", "1Mi")) for workload in _WORKLOADS},

@@ -1,4 +1,4 @@
-"""The nodes on which pods may run: what the settings `nodeSelector`, `tolerations` and `spread` allow."""
+"""The nodes on which pods may run, according to the settings `nodeSelector`, `tolerations` and `spread`."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -7,7 +7,7 @@ from typing import Any
 
 Node = dict[str, Any]
 
-# Labels of nodes. Nodes with the same value of one of the first two are a failure domain: they can be lost together.
+# Node labels. Nodes that share a ZONE or HOSTNAME value form a failure domain, which can be lost as a whole.
 ZONE = "topology.kubernetes.io/zone"
 HOSTNAME = "kubernetes.io/hostname"
 ARCHITECTURE = "kubernetes.io/arch"
@@ -23,7 +23,7 @@ _EFFECTS = {effect.lower(): effect for effect in ("NoSchedule", "PreferNoSchedul
 
 @dataclass(frozen=True)
 class NodeFilter:
-    """The `nodeSelector` and the `tolerations` of a pod, in the form that they have in its spec."""
+    """A pod's `nodeSelector` and `tolerations`, in the format of the pod spec."""
 
     labels: Mapping[str, str] = field(default_factory=dict)
     tolerations: Sequence[Mapping[str, str]] = ()
@@ -31,7 +31,7 @@ class NodeFilter:
     def usable(self, nodes: Sequence[Node]) -> list[Node]:
         """Return the nodes that accept the pod, now or later.
 
-        Kubernetes' own taints don't matter, because they are temporary: such a node is lost, new or being drained.
+        Kubernetes' own taints are ignored, because they are temporary. They mark a node as lost, new or being drained.
         """
         return [
             node
@@ -57,13 +57,13 @@ class NodeFilter:
 
 
 def _tolerates(toleration: Mapping[str, str], taint: Mapping[str, str]) -> bool:
-    """Return whether a toleration matches a taint. The parts that it leaves out match everything."""
+    """Return whether a toleration matches a taint. Fields that the toleration omits match any value."""
     compared = ("key", "effect") if toleration.get("operator") == "Exists" else ("key", "effect", "value")
     return all(toleration[part] == taint.get(part, "") for part in compared if part in toleration)
 
 
 def member_limits(spread: str, members: int) -> dict[str, int]:
-    """Return how many members the setting `spread` allows in one failure domain, by the label of the domains."""
+    """Return how many members the setting `spread` allows per failure domain, keyed by topology label."""
     return {"required": {HOSTNAME: 1}, "zones": {ZONE: members // 2}}.get(spread, {})
 
 
@@ -77,7 +77,7 @@ def parse_filter(node_selector: str, tolerations: str) -> NodeFilter:
 
 
 def parse_labels(text: str) -> dict[str, str]:
-    """Read labels as `kubectl label` takes them: `pool=db disk=ssd`. Raises ValueError if they are invalid."""
+    """Parse labels in the syntax of `kubectl label`: `pool=db disk=ssd`. Raises ValueError if they are invalid."""
     labels: dict[str, str] = {}
     for key, value in _parse_list(text, _LABEL):
         if labels.setdefault(key, value) != value:
@@ -86,9 +86,9 @@ def parse_labels(text: str) -> dict[str, str]:
 
 
 def parse_tolerations(text: str) -> list[dict[str, str]]:
-    """Return tolerations for taints as `kubectl taint` takes them: `dedicated=db:NoSchedule`.
+    """Return tolerations for taints in the syntax of `kubectl taint`: `dedicated=db:NoSchedule`.
 
-    Without a value or an effect, any is tolerated. Raises ValueError if the taints are invalid.
+    An omitted value or effect matches any value or effect. Raises ValueError if the taints are invalid.
     """
     tolerations = []
     for key, value, effect in _parse_list(text, _TAINT):

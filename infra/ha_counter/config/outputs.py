@@ -1,6 +1,7 @@
 """Settings that are Outputs, such as the kubeconfig of a cluster that the same program creates.
 
-Such a setting can be passed on to a resource as it is. Code that computes something from settings runs in `resolved`.
+Such a setting can be passed to a resource unchanged. Code that computes something from settings must be called through
+`resolved`.
 """
 
 from collections.abc import Callable
@@ -14,10 +15,13 @@ _Result = TypeVar("_Result")
 
 
 def resolved(settings: Settings, compute: Callable[[Settings], _Result]) -> "_Result | pulumi.Output[_Result]":
-    """Return what a function computes from plain settings. It must declare no resource, and may be called again.
+    """Call `compute` with plain setting values, and return its result.
 
-    The result is an Output only if the function reads one. So it is unknown in a preview, or secret, only if a setting
-    that it depends on is.
+    Whenever `compute` reads a setting that is an Output, it is aborted, and called again once the value is known. So it
+    must not declare resources.
+
+    The result is an Output only if `compute` reads an Output. So the result is secret, or unknown in a preview, only if
+    one of the settings that it depends on is.
     """
     try:
         return compute(cast(Settings, _PlainSettings(settings)))
@@ -30,13 +34,13 @@ def resolved(settings: Settings, compute: Callable[[Settings], _Result]) -> "_Re
 
 
 async def cluster_address(settings: Settings) -> tuple[str, str] | None:
-    """Return the kubeconfig and the context, for a hook. Returns None in a preview in which they are unknown."""
+    """Return the kubeconfig and the context, for use in a hook, or None in a preview in which they are unknown."""
     values = await pulumi.Output.all(settings["kubeconfig"], settings["context"]).future()
     return (values[0], values[1]) if values else None
 
 
 class _UnresolvedError(BaseException):
-    """A setting is an Output. No handler of Exception may take this for a failure."""
+    """The signal that a setting is still an Output. It is a BaseException, so that `except Exception` lets it pass."""
 
 
 class _PlainSettings(dict[str, Any]):

@@ -31,21 +31,22 @@ _PARSERS: Mapping[type, Callable[[str], object]] = {
 
 
 def from_config(project: str | None = None) -> Settings:
-    """Read the stack's config. It must name the context, so that nothing is deployed to the wrong cluster by accident.
+    """Read the stack's config. `context` is required, so that nothing is deployed to the wrong cluster by accident.
 
     Raises pulumi.RunError as `add_defaults` does.
     """
     config = pulumi.Config(project)
-    # Pulumi ignores misspelled keys, and its Config can't list the keys that are set.
+    # Collect all keys that are set, to report misspelled ones. Pulumi ignores those, and its Config can't list keys.
     keys = [key.removeprefix(f"{config.name}:") for key in {**get_config_env(), **CONFIG.get()}]
     return _parse({key: config.get(key) for key in keys if ":" not in key}, required=["context"])
 
 
 def add_defaults(args: HaCounterArgs) -> Settings:
-    """Return all settings, with defaults for those that are left out. Raises pulumi.RunError that lists all problems,
-    each with the key, its value and what is allowed.
+    """Return all settings, with defaults for the omitted ones.
 
-    Outputs stay Outputs (see `outputs.py`). Each is checked by itself, as soon as its value is known.
+    Raises pulumi.RunError with a list of all problems. Each problem names the key, its value and what is allowed.
+
+    Outputs stay Outputs (see `outputs.py`). Each one is validated separately, as soon as its value is known.
     """
     return _parse({config_key(name): value for name, value in args.items() if value is not None}, required=[])
 
@@ -85,10 +86,10 @@ def _parse(given: Mapping[str, object], required: Sequence[str]) -> Settings:
 def _parse_output(
     key: str, parse: Callable[[str], object], required: Sequence[str], plain_texts: Mapping[str, str], value: object
 ) -> object:
-    """Return the setting that an Output's value stands for. Raises pulumi.RunError, which quotes no secret."""
+    """Validate and parse an Output's resolved value. Raises pulumi.RunError, whose message never quotes a secret."""
     text = _setting_text(key, value)
     if problems := [*_problems(key, text), *_missing({key: text}, required)]:
-        if key != "clients":  # their problems never quote a token
+        if key != "clients":  # messages about `clients` never quote a token
             problems = [f"{key} is an Output with an invalid value: it must be {KEYS[key].rule.allowed}"]
         raise _settings_error(problems)
     if problems := [*rehearsal_on_export({**plain_texts, key: text})]:
@@ -101,8 +102,10 @@ def _setting_text(key: str, value: object) -> str:
 
 
 def volume_size_problems(texts: Mapping[str, str]) -> Iterator[str]:
-    """Yield a problem for each volume below the minimum size. Stacks of earlier releases may have such volumes, and
-    can't change them.
+    """Yield a problem for each volume below the minimum size.
+
+    This is separate from the other rules, because stacks from earlier releases may have smaller volumes, and can't
+    resize them.
     """
     for key, text in texts.items():
         if key.endswith("Storage") and parse_quantity(text) < parse_quantity(MIN_STORAGE):
@@ -114,14 +117,15 @@ def _settings_error(problems: Sequence[str]) -> pulumi.RunError:
 
 
 def _problems(key: str, text: str) -> list[str]:
-    """Return a sentence for each reason why a setting is invalid, whatever the other settings are."""
+    """Return a message for each reason why a setting is invalid, regardless of the other settings."""
     if key not in KEYS:
         nearest = " and ".join(get_close_matches(key, KEYS, n=2, cutoff=0))
         return [f"{key} is not a setting; the nearest are {nearest}, and Pulumi.yaml lists all"]
     if key == "clients":
         return [*client_problems(text)]
     rule = KEYS[key].rule
-    # People also write keys into a bucket's URL, before an @ or after a ?, and mix up the files of an authority.
+    # Don't quote values that may contain a secret. Users may put access keys into a bucket URL, before an @ or after a
+    # ?, or pass a CA's private key instead of its certificate.
     may_be_secret = KEYS[key].is_secret or (key.startswith("offsite") and re.search("[@?]|-----BEGIN", text))
     return (
         []

@@ -1,4 +1,4 @@
-"""Kubernetes' quantities of CPU, memory and storage."""
+"""Kubernetes quantities for CPU, memory and storage."""
 
 import re
 from decimal import Decimal

@@ -1,4 +1,4 @@
-"""The kinds of rules for a setting's value, and the parsers that some of them need."""
+"""Validation rules for setting values, and the parsers that some of the rules need."""
 
 import json
 import re
@@ -10,13 +10,14 @@ from ha_counter.config.quantities import parse_quantity
 
 LABEL = "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
 HOST = rf"{LABEL}(\.{LABEL})*"
-# A first part without a dot or a port might be a user of Docker Hub: pulumi-docker refuses it, unless it is localhost.
+# A first segment without a dot or a port could be a Docker Hub user name, so pulumi-docker rejects it, except for
+# localhost.
 REGISTRY = rf"(localhost|{LABEL}(\.{LABEL})+|{LABEL}(?=:))(:[0-9]+)?(/[a-z0-9._-]+)*"
 
 
 @dataclass(frozen=True)
 class Rule:
-    """The allowed values of a setting: in words that end the sentence "it must be ...", and as a test."""
+    """A setting's valid values. `allowed` completes the sentence "it must be ...", and `accepts` tests a value."""
 
     allowed: str
     accepts: Callable[[str], object]
@@ -60,7 +61,7 @@ def quantity(unit: str, minimum: str) -> Rule:
 
 
 def as_text(value: object) -> str:
-    """Return a value as the config would have it. Programs in other languages pass 3 as 3.0."""
+    """Return a value as the string that the stack config would hold. Programs in other languages pass 3 as 3.0."""
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, Mapping):
@@ -69,7 +70,10 @@ def as_text(value: object) -> str:
 
 
 def parse_annotations(text: str) -> dict[str, str]:
-    """Read annotations from JSON, where Pulumi has made `true` and `60` a boolean and a number. Raises ValueError."""
+    """Parse annotations from JSON. Raises ValueError if they are invalid.
+
+    Pulumi turns values like `true` and `60` into booleans and numbers, so they are converted back to strings.
+    """
     annotations = json.loads(text or "{}")
     if not isinstance(annotations, dict) or not all(
         re.fullmatch(rf"({HOST}/)?[A-Za-z0-9]([\w.-]{{0,61}}[A-Za-z0-9])?", key, re.ASCII)
@@ -82,7 +86,7 @@ def parse_annotations(text: str) -> dict[str, str]:
 
 def are_networks(text: str) -> bool:
     try:
-        # Python also takes a mere address, or a mask like 255.255.255.0; Kubernetes doesn't.
+        # Python also accepts a bare address, or a netmask like 255.255.255.0, but Kubernetes doesn't.
         return all(ip_network(each) and each.partition("/")[2].isdigit() for each in text.split(",")) if text else True
     except ValueError:
         return False

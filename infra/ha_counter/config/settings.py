@@ -1,11 +1,11 @@
-"""The settings and their types. docs/configuration.md has their meaning, and Pulumi.yaml their defaults."""
+"""The settings and their types. docs/configuration.md explains them, and Pulumi.yaml has their defaults."""
 
 import re
 from typing import TypedDict
 
 from ha_counter.config.clients import Client
 
-# Each additional member makes a commit slower, and nobody needs to survive the loss of four. Source:
+# Each additional member slows down commits, and seven members already survive the loss of three. Source:
 # https://etcd.io/docs/v3.6/faq/#what-is-maximum-cluster-size
 MAX_MEMBERS = 7
 
@@ -89,6 +89,6 @@ def config_key(name: str) -> str:
 
 
 def needed_images(snapshot_volume: str) -> list[str]:
-    """Return the images that the workloads need, by their targets in the Dockerfile."""
+    """Return the Dockerfile targets of the images that the workloads need."""
     backup = {"none": [], "server": ["backup", "nfs"]}.get(snapshot_volume, ["backup"])
     return ["counter", "etcd", "controller", *backup]

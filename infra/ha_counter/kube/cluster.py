@@ -1,6 +1,6 @@
-"""The client of Kubernetes, for the program and for all commands.
+"""The Kubernetes client for the Pulumi program and for all commands.
 
-The program needs one, because Pulumi's provider lists nothing, and fails if an object is missing.
+The program needs its own client, because Pulumi's provider can't list objects, and fails if an object is missing.
 """
 
 import json
@@ -20,7 +20,7 @@ Object = dict[str, Any]
 
 
 class RefusedError(CommandError):
-    """The API server has answered with this status, and not with success."""
+    """An error response from the API server, with its HTTP status."""
 
     def __init__(self, message: str, status: int) -> None:
         super().__init__(message)
@@ -35,13 +35,13 @@ def describe(item: Object) -> str:
 
 
 def is_ready(item: Object) -> bool:
-    """Whether a node or a pod says that it is ready."""
+    """Whether a node or a pod has the condition Ready."""
     conditions = item.get("status", {}).get("conditions", [])
     return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
 
 
 def refusal_reason(status: int, body: bytes) -> str:
-    """Return the message of Kubernetes' `Status`, or the beginning of another server's answer."""
+    """Return the message of a Kubernetes `Status`, or the beginning of the body if the response is something else."""
     try:
         return str(json.loads(body)["message"])
     except (ValueError, KeyError, TypeError):
@@ -49,14 +49,14 @@ def refusal_reason(status: int, body: bytes) -> str:
 
 
 class Cluster:
-    """The objects of a cluster, whatever their kind. All methods raise CommandError.
+    """A client for a cluster's objects of any kind. All methods raise CommandError.
 
     Attributes:
-        context: The context that leads to the cluster.
+        context: The kubeconfig context in use.
     """
 
     def __init__(self, context: str, kubeconfig: str | Path) -> None:
-        """`context` is "" for the current one. `kubeconfig.py` says what a kubeconfig is."""
+        """An empty `context` means the current context. See `kubeconfig.py` for the forms of `kubeconfig`."""
         self.context = find_context(str(kubeconfig), context)
         self._connection = Connection(self.context)
         self._kinds: dict[str, dict[str, Object]] = {}
@@ -73,7 +73,7 @@ class Cluster:
         return [{"apiVersion": api_version, "kind": kind, **item} for item in items or ()]
 
     def list_if_permitted(self, api_version: str, kind: str) -> Sequence[Object] | None:
-        """Return the objects of a cluster-scoped kind, or None if the account may not list them."""
+        """Return the objects of a cluster-scoped kind, or None if the account lacks permission to list them."""
         try:
             return self.list(api_version, kind)
         except RefusedError as error:
@@ -98,7 +98,7 @@ class Cluster:
         return f"{collection}/{quote(metadata['name'], safe=':')}"
 
     def find(self, path: str, subject: str) -> Object | None:
-        """Return the answer to a GET request, or None if there is no such thing."""
+        """Return the response to a GET request, or None if the status is 404."""
         try:
             return self.request("GET", path, subject)
         except RefusedError as error:
@@ -109,7 +109,7 @@ class Cluster:
     def request(
         self, method: str, path: str, subject: str, body: Object | None = None, content_type: str = "application/json"
     ) -> Object:
-        """Return the answer to a request. The texts of errors begin with `subject`."""
+        """Send a request, and return the parsed response. Error messages begin with `subject`."""
         try:
             content = None if body is None else json.dumps(body).encode()
             status, answer = self._connection.request(method, path, content, content_type)
@@ -123,7 +123,7 @@ class Cluster:
         raise RefusedError(f"{subject}: {refusal_reason(status, answer)}", status)
 
     def kinds(self, api_version: str) -> dict[str, Object]:
-        """Return the descriptions of an API group's kinds, by name. No other group is asked, as it may be broken."""
+        """Return the discovery entries of an API group, by kind. Other groups may be broken, and are not queried."""
         if api_version not in self._kinds:
             listed = self.find(_group_path(api_version), str(self.context)) or {"resources": []}
             self._kinds[api_version] = {each["kind"]: each for each in listed["resources"] if "/" not in each["name"]}

@@ -1,6 +1,7 @@
-"""The connection to an API server, with the certificates, the login and the proxy that kubectl would use.
+"""The connection to an API server, with the certificates, credentials and proxy that kubectl would use.
 
-Kubernetes' Python client only logs in. Its own requests ignore impersonation, and its WebSockets drop such headers.
+The Kubernetes Python client is used only to load credentials. Its own requests ignore impersonation, and its WebSockets
+drop the impersonation headers.
 """
 
 import socket
@@ -21,22 +22,23 @@ from ha_counter.errors import CommandError
 from ha_counter.kube.kubeconfig import Context, Fields
 from ha_counter.kube.login_plugin import LoginPlugin
 
-# Seconds. A connection may be dead, as after this machine was asleep. Webhooks may take ten seconds to answer.
+# Timeouts, in seconds. They detect dead connections, for example after this machine has slept. The response timeout
+# allows for admission webhooks, which may take ten seconds.
 CONNECT_TIMEOUT = 5.0
 ANSWER_TIMEOUT = 30.0
 
-# Connections that stay open, for the threads of the built-in engine.
+# The number of connections to keep open, for the built-in engine's threads.
 _POOL_SIZE = 16
 
-# A user with one of these needs no plugin.
+# A kubeconfig user with any of these fields needs no credential plugin.
 _LOGIN_FIELDS = {"token", "tokenFile", "username", "client-certificate", "client-certificate-data"}
 
 
 class Connection:
-    """Sends requests as a context's user. Safe for use by many threads."""
+    """A connection that sends requests as a context's user. It is thread-safe."""
 
     def __init__(self, context: Context) -> None:
-        """Log in. Raises CommandError."""
+        """Load the credentials. Raises CommandError."""
         self.server = str(context.cluster["server"]).rstrip("/")
         if "://" not in self.server:
             self.server = f"http://{self.server}"
@@ -64,7 +66,7 @@ class Connection:
         return response.status, response.data
 
     def open_websocket(self, path: str) -> websocket.WebSocket:
-        """Return a WebSocket with Kubernetes' channels, and no timeout. Raises WebSocketException and OSError."""
+        """Open a WebSocket with Kubernetes' channel protocol and no timeout. Raises WebSocketException or OSError."""
         headers = [*self._headers(), ("Sec-WebSocket-Protocol", "v4.channel.k8s.io")]
         connection = websocket.create_connection(
             f"ws{self.server.removeprefix('http')}{path}",
@@ -76,13 +78,16 @@ class Connection:
             http_proxy_host=self._proxy.hostname,
             http_proxy_port=self._proxy.port or 80,
             http_proxy_auth=self._proxy_login(),
-            http_no_proxy=["-" if self._proxy.hostname else "*"],  # otherwise it would ask the environment
+            http_no_proxy=["-" if self._proxy.hostname else "*"],  # if empty, the library reads $no_proxy
         )
         connection.settimeout(None)
         return connection
 
     def _headers(self) -> list[tuple[str, str]]:
-        """Return who the user is. Tokens are renewed when they expire, in their file or by their plugin."""
+        """Return the authorization and impersonation headers.
+
+        Tokens expire, so the token file is read again each time, and the plugin renews its token when necessary.
+        """
         logins = [self._login.get_api_key_with_prefix(key) for key in [*self._login.api_key]]
         if self._plugin and (token := self._plugin.credentials().get("token")):
             logins = [f"Bearer {token}"]
@@ -123,7 +128,8 @@ class Connection:
             return urllib3.PoolManager(**options)
         login = self._proxy_login()
         if self._has_socks_proxy:
-            # With socks5h, the proxy resolves the server's name, as it does for kubectl. Only a bastion may know it.
+            # With socks5h, the proxy resolves the server's name, as it does for kubectl. The name may resolve only on a
+            # bastion host.
             url = f"socks5h://{self._proxy.netloc.rpartition('@')[2]}"
             return SOCKSProxyManager(url, *(login or (None, None)), **options)
         headers = urllib3.make_headers(proxy_basic_auth=login and ":".join(login))
@@ -132,7 +138,7 @@ class Connection:
 
 def _log_in(context: Context, server: str, user: Fields) -> Any:  # noqa: ANN401 - the client has no types
     """Return the Python client's configuration, with the user's token and the files of all certificates."""
-    from kubernetes.client import Configuration  # only here: it takes a second
+    from kubernetes.client import Configuration  # imported lazily, because it takes a second
     from kubernetes.config.kube_config import KubeConfigLoader
 
     user = {key: value for key, value in user.items() if key != "exec"}
@@ -148,7 +154,8 @@ def _log_in(context: Context, server: str, user: Fields) -> Any:  # noqa: ANN401
 
 def _tls_context(login: Any) -> ssl.SSLContext:  # noqa: ANN401
     tls = ssl.create_default_context(cafile=login.ssl_ca_cert)
-    # app/controller/kubernetes_api.py explains the first flag. Go also trusts an authority that is not a root.
+    # app/controller/kubernetes_api.py explains why X509_STRICT is off. PARTIAL_CHAIN trusts an intermediate CA without
+    # its root, as kubectl does.
     tls.verify_flags = tls.verify_flags & ~ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN
     if not login.verify_ssl:
         tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
@@ -159,7 +166,7 @@ def _tls_context(login: Any) -> ssl.SSLContext:  # noqa: ANN401
 
 
 def _impersonation(user: Fields) -> list[tuple[str, str]]:
-    """Return the headers with which the user acts as somebody else."""
+    """Return the impersonation headers for a kubeconfig user."""
     values = {
         "User": [user["as"]] if "as" in user else [],
         "Uid": [user["as-uid"]] if "as-uid" in user else [],
@@ -170,9 +177,9 @@ def _impersonation(user: Fields) -> list[tuple[str, str]]:
 
 
 def _proxy_from_environment(server: str) -> str:
-    """Return the proxy's URL, or "". None is used for this machine, where clusters of kind and minikube are."""
+    """Return the proxy's URL, or "". Loopback addresses, which kind and minikube clusters use, bypass the proxy."""
     url = urlsplit(server)
-    with suppress(ValueError):  # a name is not an address
+    with suppress(ValueError):  # the host is a name, and not an IP address
         if url.hostname == "localhost" or ip_address(url.hostname or "").is_loopback:
             return ""
     proxy = get_environ_proxies(server).get(url.scheme, "")

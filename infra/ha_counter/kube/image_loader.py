@@ -10,7 +10,8 @@ import pulumi
 
 from ha_counter.kube.kubeconfig import contexts_of
 
-# Lines of minikube's log, and those parts that name a node without the image. minikube exits with 0 even then.
+# Patterns for minikube's log lines, and for its reports of nodes that did not get an image. minikube exits with 0 even
+# after such a failure.
 _LOG_LINE = re.compile(r"^[IWE]\d{4} .*\n", re.MULTILINE)
 _FAILED_NODES = re.compile(r"\] (Failed to load \S.*|failed pushing to: \S.*)")
 
@@ -37,13 +38,14 @@ def load_into_nodes(images: Sequence[str], context: str, kubeconfig: str) -> Non
 
 
 def loader_command(context: str, kubeconfig: str) -> list[str]:
-    """Return the command that copies images into a cluster's nodes, without the images. It is empty if the nodes use
-    Docker's own.
+    """Return the command that copies images into a cluster's nodes, without the image arguments.
+
+    The command is empty if the nodes share Docker's image store.
 
     Raises RuntimeError if no command is known for the cluster.
     """
     entry = contexts_of(kubeconfig).get(context, {})
-    # The tool that made the cluster also named it, but people may rename the context.
+    # Go by the cluster's name, which its tool has chosen, because users may rename the context.
     cluster = str(entry.get("cluster", context))
     if any(each["extension"].get("provider") == "minikube.sigs.k8s.io" for each in entry.get("extensions") or ()):
         return ["minikube", "image", "load", "--alsologtostderr", "--profile", cluster]

@@ -1,4 +1,4 @@
-"""The user's kubeconfig, read as kubectl reads it. Kubernetes' Python client has other rules.
+"""The user's kubeconfig, read as kubectl reads it. The Kubernetes Python client follows different rules.
 
 The parameter `kubeconfig` is a path, a file's content, or "" for the files that kubectl would use. All functions raise
 CommandError. Source: tools/clientcmd/loader.go and client_config.go in Kubernetes' client-go.
@@ -19,7 +19,7 @@ Fields = dict[str, Any]
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 
-# The fields whose paths are relative to their file.
+# Fields with paths that are relative to the kubeconfig file.
 _PATH_FIELDS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
 
 # kubectl's parser is a port of libyaml, which accepts tabs in more places than PyYAML's own parser does.
@@ -28,9 +28,9 @@ _LOADER = yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader
 
 @dataclass(frozen=True)
 class Context:
-    """A context with the fields of its cluster and its user. Its name is "" if it stands for a pod's service account.
+    """A context, with the fields of its cluster and its user. The name is "" for a pod's service account.
 
-    `save_user` writes the user's file again, after a login has renewed the tokens of its `auth-provider`.
+    `save_user` rewrites the kubeconfig file that defines the user, after its `auth-provider` has refreshed the tokens.
     """
 
     name: str
@@ -53,7 +53,7 @@ class _File(NamedTuple):
 
 
 def command_flags(context: str, namespace: str) -> str:
-    """Return the flags with which `ha-counter` and `kubectl` reach a namespace. The context may be ""."""
+    """Return the `ha-counter` or `kubectl` flags that select a context and a namespace. The context may be ""."""
     return shlex.join([*(["--context", context] if context else []), "--namespace", namespace])
 
 
@@ -63,7 +63,7 @@ def is_content(kubeconfig: str) -> bool:
 
 
 def contexts_of(kubeconfig: str) -> dict[str, Fields]:
-    """Return the kubeconfig's contexts by their names. Without such a file, there are none."""
+    """Return the kubeconfig's contexts by name, or {} if no kubeconfig file exists."""
     return {name: fields for name, (fields, _) in _entries(_read(kubeconfig), "context").items()}
 
 
@@ -89,7 +89,7 @@ def find_context(kubeconfig: str, name: str) -> Context:
 
 
 def _read(kubeconfig: str) -> list[_File]:
-    """Return the files that exist. Of all values in them, the first one counts."""
+    """Return the kubeconfig files that exist, in order of precedence. The first file that sets a value wins."""
     if is_content(kubeconfig):
         return [_File(None, _parse(kubeconfig, "the kubeconfig's content"))]
     if not kubeconfig and (variable := os.getenv("KUBECONFIG")):
@@ -103,7 +103,7 @@ def _read(kubeconfig: str) -> list[_File]:
 
 
 def _parse(content: str | bytes, title: str) -> Fields:
-    """Return the fields of a file's first document. The error quotes nothing, because the file has credentials."""
+    """Return the fields of a file's first document. Errors never quote the file, because it contains credentials."""
     try:
         return dict(next(yaml.load_all(content, _LOADER), None) or {})
     except yaml.MarkedYAMLError as error:
@@ -135,7 +135,7 @@ def _with_absolute_paths(fields: Fields, file: Path | None) -> Fields:
 
 
 def _service_account() -> Context | None:
-    """Return the context of the pod in which this runs, or None if it does not run in one."""
+    """Return the in-cluster context, or None if this process does not run in a pod."""
     host, port = os.getenv("KUBERNETES_SERVICE_HOST"), os.getenv("KUBERNETES_SERVICE_PORT")
     if not (host and port and (SERVICE_ACCOUNT / "token").exists()):
         return None

@@ -1,6 +1,6 @@
-"""The login plugin that a kubeconfig names in `exec`, such as kubelogin or `aws eks get-token`.
+"""The credential plugin that a kubeconfig names in `exec`, such as kubelogin or `aws eks get-token`.
 
-Kubernetes' Python client can run it, too, but hides the plugin's prompts unless standard output is a terminal.
+The Kubernetes Python client can also run plugins, but hides their prompts unless standard output is a terminal.
 Source: https://kubernetes.io/docs/reference/access-authn-authz/authentication/#client-go-credential-plugins
 """
 
@@ -18,7 +18,7 @@ _CONFIG_EXTENSION = "client.authentication.k8s.io/exec"
 
 
 class LoginPlugin:
-    """Runs a plugin, and caches its credentials until they expire. Safe for use by many threads."""
+    """A credential plugin, whose credentials are cached until they expire. It is thread-safe."""
 
     def __init__(self, config: Fields, cluster: Fields) -> None:
         self._config = config
@@ -39,7 +39,8 @@ class LoginPlugin:
 
     def _run(self) -> Fields:
         config = self._config
-        # Piped input belongs to our own command, as in `restore --file -`.
+        # The plugin gets stdin only if it is a terminal. Piped input is meant for our command, as in `restore --file
+        # -`.
         is_interactive = config.get("interactiveMode") != "Never" and os.isatty(0)
         spec = {"interactive": is_interactive, **(self._cluster_info() if config.get("provideClusterInfo") else {})}
         request = {"apiVersion": config.get("apiVersion"), "kind": "ExecCredential", "spec": spec}

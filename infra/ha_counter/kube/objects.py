@@ -4,7 +4,7 @@ import re
 
 from ha_counter.kube.cluster import Cluster, Object
 
-# The label of all objects that the program makes, and of their pods.
+# The label on all objects that the program creates, and on their pods.
 PART_OF = {"app.kubernetes.io/part-of": "ha-counter"}
 PART_OF_SELECTOR = "app.kubernetes.io/part-of=ha-counter"
 
@@ -15,7 +15,7 @@ _API_VERSIONS = {
 
 
 def named(kind: str, namespace: str, name: str) -> Object:
-    """Return an object that has nothing but its name."""
+    """Return a reference to an object: only its API version, kind, namespace and name."""
     metadata = {"namespace": namespace, "name": str(name)} if namespace else {"name": name}
     return {"apiVersion": _API_VERSIONS.get(kind, "v1"), "kind": kind, "metadata": metadata}
 
@@ -25,32 +25,32 @@ def namespace_object(name: str) -> Object:
 
 
 def record_object(namespace: str) -> Object:
-    """Return the ConfigMap with the controller's decisions and people's manual requests, but without its data."""
+    """Return a reference to the record, the ConfigMap with the controller's decisions and the manual requests."""
     return named("ConfigMap", namespace, "etcd-cluster")
 
 
 def stateful_set(namespace: str) -> Object:
-    """Return the StatefulSet of etcd's members, but without its spec."""
+    """Return a reference to the StatefulSet of the etcd members."""
     return named("StatefulSet", namespace, "etcd")
 
 
 def members_config(namespace: str) -> Object:
-    """Return the ConfigMap with the number of members and their addresses, but without its data."""
+    """Return a reference to the ConfigMap with the number of members and their URLs."""
     return named("ConfigMap", namespace, "etcd-config")
 
 
 def selector_of(workload: str) -> str:
-    """Return the selector of one of our workloads. Others in the namespace may have workloads of the same name."""
+    """Return the label selector for one of our workloads. It excludes foreign workloads with the same name."""
     return f"app.kubernetes.io/name={workload},{PART_OF_SELECTOR}"
 
 
 def is_part_of_counter(live: Object | None) -> bool:
-    """Return whether an object exists, and was made by this program, with whichever stack."""
+    """Return whether an object exists, and was created by any stack of this program."""
     return live is not None and PART_OF.items() <= live["metadata"].get("labels", {}).items()
 
 
 def volume_claims(cluster: Cluster, namespace: str | None, workload: str = "etcd") -> list[Object]:
-    """Return the volume claims of etcd's members, or of another workload, by number. They outlive their stack."""
+    """Return a workload's volume claims, sorted by ordinal. The claims outlive their stack."""
     claims = cluster.list("v1", "PersistentVolumeClaim", namespace, f"app.kubernetes.io/name={workload}")
     return sorted(
         (claim for claim in claims if re.fullmatch(rf"data-{workload}-\d+", claim["metadata"]["name"])), key=_number
@@ -60,7 +60,8 @@ def volume_claims(cluster: Cluster, namespace: str | None, workload: str = "etcd
 def member_count(claims: list[Object]) -> int:
     """Return how many members had these volumes.
 
-    The number of members is always odd. So if the last volume has an odd number, the one after it was lost.
+    The number of members is always odd, and ordinals start at 0. So if the highest ordinal is odd, there was one more
+    member, whose volume was lost.
     """
     return (_number(claims[-1]) + 1) | 1
 

@@ -1,4 +1,4 @@
-"""Backup: the Deployment that saves etcd's snapshots, and the Service by which members ask for them."""
+"""The backup service: a Deployment that saves etcd snapshots, and the Service through which members request them."""
 
 import base64
 
@@ -31,16 +31,16 @@ _MAX_SCRATCH_REQUEST = 9 * 1024**3
 
 
 class Backup(pulumi.ComponentResource):
-    """Saves etcd's snapshots. It also serves while etcd is down, because members ask it for data before their first
-    start.
+    """Saves etcd's snapshots. The backup service also serves while etcd is down, because members request data from it
+    before their first start.
 
     Attributes:
-        service: The Service, which Pulumi creates once backup is ready.
-        url: The URL at which members and the controller reach it.
+        service: The Service, which Pulumi creates once the backup pod is ready.
+        url: The URL at which members and the controller reach the backup service.
     """
 
     def __init__(self, shared: SharedArgs, endpoints: Endpoints, claim: pulumi.Input[str]) -> None:
-        """`claim` is the name of the claim to the snapshots' volume."""
+        """`claim` is the name of the snapshot volume's PersistentVolumeClaim."""
         super().__init__("ha-counter:index:Backup", "backup", None, shared.opts)
         self.url = shared.url(Workload.BACKUP, _PORTS["http"])
         access_keys = _make_access_keys(shared, self) if shared.settings["offsite_url"] else None
@@ -50,7 +50,7 @@ class Backup(pulumi.ComponentResource):
             spec=apps.DeploymentSpecArgs(
                 replicas=1,
                 selector=LabelSelectorArgs(match_labels=Workload.BACKUP.selector),
-                # Two backups may run at once for some seconds. Each of them writes a journal of its own.
+                # Two backup pods may overlap for a few seconds. Each one writes its own journal.
                 strategy=SINGLE_POD_UPDATE,
                 progress_deadline_seconds=120,
                 template=shared.resolved(lambda plain: _pods(plain, endpoints, claim, access_keys)),
@@ -67,14 +67,14 @@ class Backup(pulumi.ComponentResource):
 
 
 def make_claim(shared: SharedArgs) -> pulumi.Output[str]:
-    """Claim a volume for the snapshots, and return the claim's name. Like the members' volumes, it outlives the stack.
+    """Declare the claim for the snapshot volume, and return its name. Like the members' claims, it outlives the stack.
 
     The claim is named as a StatefulSet would name it, because `make destroy` recognizes our claims by their names.
     """
     settings = shared.settings
     claim = core.PersistentVolumeClaim(
         "snapshot-claim",
-        # Pulumi must not wait for the volume: many StorageClasses create it only when a pod needs it.
+        # Pulumi must not wait for the volume, because many StorageClasses create it only when a pod needs it.
         metadata=shared.metadata(_LABELS, f"data-{Workload.BACKUP}-0", SKIP_AWAIT),
         spec=volume_claim(settings["snapshot_storage"], settings["snapshot_storage_class"]).spec,
         opts=shared.retained,
@@ -83,7 +83,7 @@ def make_claim(shared: SharedArgs) -> pulumi.Output[str]:
 
 
 def _make_access_keys(shared: SharedArgs, parent: pulumi.Resource) -> core.Secret:
-    """Declare the Secret with the bucket's keys."""
+    """Declare the Secret with the bucket's access keys."""
 
     def encoded(key: pulumi.Input[str]) -> pulumi.Output[str]:
         return pulumi.Output.secret(key).apply(lambda text: base64.b64encode(text.encode()).decode())
@@ -120,9 +120,9 @@ def _bucket_variables(settings: Settings, access_keys: core.Secret) -> dict[str,
 
 
 def _restart_with(access_keys: core.Secret) -> dict[str, pulumi.Output[str]]:
-    """Return an annotation that changes with the Secret, because a pod reads its variables only when it starts.
+    """Return a pod annotation that changes with the Secret, because pods read their environment only at startup.
 
-    It is not a hash of the keys, against which everybody who sees the pod could test guesses.
+    The value is not a hash of the access keys, because anyone who can see the pod could test guesses against a hash.
     """
     return {"ha-counter/offsite-keys": access_keys.metadata.resource_version.apply(lambda version: version or "1")}
 
@@ -148,20 +148,21 @@ def _pods(
             "PORT": str(_PORTS["http"]),
             "METRICS_PORT": str(_PORTS["metrics"]),
             "LOG_LEVEL": shared.settings["backup_log_level"],
-            # For the etcd that opens an upload or makes an export.
+            # These two are for the temporary etcd process that opens an uploaded snapshot or creates an export.
             "GOMAXPROCS": env_from_cpu_limit(),
             "GOMEMLIMIT": str(int(parse_quantity(shared.settings["backup_memory_limit"]) * 4 / 10)),
             **(_bucket_variables(shared.settings, access_keys) if access_keys else {}),
         },
         mounts={"snapshots": "/snapshots"},
         volumes=[core.VolumeArgs(name="snapshots", persistent_volume_claim=snapshots)],
-        # Room for four copies of the data: an upload takes two, the etcd that opens it one, and the last export stays.
+        # Space for four copies of the data: two for an upload, one for the etcd process that opens the upload, and one
+        # for the last export, which is kept.
         scratch={"/scratch": str(volume_size * 4)},
-        # GKE Autopilot lowers the limit to the request. A database fills a quarter of its volume at most, and the etcd
-        # that opens a copy needs 128 MiB for its Raft log.
+        # GKE Autopilot lowers the limit to the request, so the request must cover all four copies. Each copy is at most
+        # a quarter of a member's volume, and the etcd process that opens a copy needs 128 MiB for its Raft log.
         scratch_request=min(volume_size + int(parse_quantity("128Mi")), _MAX_SCRATCH_REQUEST),
-        # Neither probe depends on etcd or the volume. Backup serves without them, and a restart would not bring them
-        # back.
+        # Neither probe depends on etcd or the volume. The backup service keeps serving without them, and restarting it
+        # would not repair them.
         readiness=http_probe("/healthz", every=3, failures=3, timeout=3),
         liveness=tcp_probe(),
         grace_seconds=30,

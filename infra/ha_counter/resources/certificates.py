@@ -1,4 +1,4 @@
-"""The system's own certificate authorities, and a certificate for each workload that others connect to."""
+"""The system's private CAs, and a certificate for each workload that accepts TLS connections."""
 
 import base64
 from collections.abc import Sequence
@@ -13,7 +13,8 @@ from ha_counter.config.settings import Settings, needed_images
 from ha_counter.names import MEMBER_NAMES, Workload
 from ha_counter.resources.shared import labels
 
-# The etcd user that each certificate identifies. `root` may do everything, so people in a member's pod may, too.
+# The etcd user that each certificate identifies. `root` has all permissions, and so does anyone with a shell in a
+# member's pod.
 _USERS = {
     Workload.ETCD: "root",
     Workload.COUNTER: "counter",
@@ -21,8 +22,8 @@ _USERS = {
     Workload.BACKUP: "backup",
 }
 
-# Of authorities and certificates alike, so no certificate ends before its authority. A shorter life would protect
-# against nothing, because Pulumi renews a certificate with the same key. `make rotate` replaces the keys.
+# CAs and certificates have the same lifetime, so no certificate expires before its CA. A shorter lifetime would add no
+# security, because Pulumi renews a certificate with the same private key. `make rotate` replaces the keys.
 _VALIDITY_HOURS = 10 * 365 * 24
 
 
@@ -33,9 +34,9 @@ class _Authority:
 
 
 class Certificates(pulumi.ComponentResource):
-    """Certificates, each in a Secret of its own, which no other workload mounts.
+    """The workloads' certificates. Each one is in a separate Secret, which no other workload mounts.
 
-    Pulumi generates the Secrets' names in the cluster, so a new certificate gets a new Secret, and pods roll to it.
+    Pulumi auto-names the Secrets, so a new certificate gets a new Secret, which triggers a rollout of the pods.
 
     Attributes:
         secret_names: The Secrets' names, by workload.
@@ -43,7 +44,7 @@ class Certificates(pulumi.ComponentResource):
 
     def __init__(self, settings: Settings, namespace: pulumi.Input[str], opts: pulumi.ResourceOptions) -> None:
         super().__init__("ha-counter:index:Certificates", "certificates", None, opts)
-        # The first authority signs certificates, and pods trust all of them.
+        # The first CA signs the certificates. Pods trust all CAs in the list.
         numbers = settings["etcd_authorities"].split(",")
         hook = pulumi.ResourceHook("authorities", check_authority_change, pulumi.ResourceHookOptions(on_dry_run=True))
         stash = pulumi.Stash(
@@ -77,7 +78,7 @@ class Certificates(pulumi.ComponentResource):
     def _secret(
         self, workload: Workload, namespace: pulumi.Input[str], signer: str, authorities: Sequence[_Authority]
     ) -> pulumi.Output[str]:
-        # With a new authority, the workload also gets a new key.
+        # The resource name includes the signing CA, so a new CA also gives the workload a new private key.
         key = self._key(f"{workload}-{signer}")
         content = {
             "tls.crt": self._certificate(workload, key, authorities[0]).cert_pem,
@@ -94,7 +95,7 @@ class Certificates(pulumi.ComponentResource):
         return secret.metadata.name
 
     def _certificate(self, workload: Workload, key: tls.PrivateKey, authority: _Authority) -> tls.LocallySignedCert:
-        # Clients also reach members by their IP addresses, and expect the name `etcd` in the certificate.
+        # Clients also connect to members by IP address, and then verify the name `etcd` in the certificate.
         is_member = workload is Workload.ETCD
         request = tls.CertRequest(
             workload,

@@ -1,4 +1,4 @@
-"""The controller: the Deployment that decides how etcd's members start, and what it may do in Kubernetes."""
+"""The controller: the Deployment that decides how etcd members start, and its Kubernetes permissions."""
 
 from collections.abc import Sequence
 
@@ -23,12 +23,12 @@ _PORTS = PORTS[_NAME]
 
 
 class Controller(pulumi.ComponentResource):
-    """Decides how etcd's members start. It mounts no volume, because a hanging one must not keep a member from coming
-    back.
+    """Decides how etcd's members start. The controller mounts no persistent volume, because a hanging mount must not
+    block a member's recovery.
 
     Attributes:
         service: The Service, which Pulumi creates once the controller is ready.
-        url: The URL at which members reach it.
+        url: The URL at which members reach the controller.
     """
 
     def __init__(self, shared: SharedArgs, endpoints: Endpoints, backup: Backup | None) -> None:
@@ -40,7 +40,8 @@ class Controller(pulumi.ComponentResource):
         record = core.ConfigMap(
             "etcd-cluster",
             metadata=shared.metadata(labels(Workload.ETCD, "database"), "etcd-cluster", {OWNER_ANNOTATION: own_name()}),
-            # A stack can't create `etcd-config` where another one runs, and so never becomes the owner there.
+            # Wait for `etcd-config`. Creating that ConfigMap fails in a namespace where another stack is deployed, so
+            # this stack never marks itself as the owner there.
             opts=pulumi.ResourceOptions.merge(shared.retained, pulumi.ResourceOptions(depends_on=[endpoints])),
         )
         metadata = shared.metadata(_LABELS, _NAME)
@@ -112,7 +113,7 @@ def _rules(endpoints: Endpoints, record: core.ConfigMap) -> list[rbac.PolicyRule
         _rule("", "configmaps", ["get", "update"], [record.metadata.name]),
         # To read how many members are wanted.
         _rule("", "configmaps", ["get"], [endpoints.config_map]),
-        # To update a member, or to make one that runs ask for an order again, the controller deletes its pod.
+        # To delete a member's pod, which updates the member, or makes it ask the controller for a new order.
         _rule("", "pods", ["get", "delete"], [f"etcd-{member}" for member in members]),
         # To delete the volumes of removed members.
         _rule("", "persistentvolumeclaims", ["get", "delete"], [f"data-etcd-{member}" for member in members]),

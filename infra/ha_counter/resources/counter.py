@@ -18,7 +18,8 @@ from ha_counter.resources.workloads import AWAIT_ROLLOUT, SKIP_AWAIT, make_disru
 _LABELS = labels(Workload.COUNTER, "api")
 _PORTS = PORTS[Workload.COUNTER]
 
-# The port on which `ha-counter status` reads without a token. Only the pod reaches it, so it is not among its ports.
+# The port on which `ha-counter status` reads without a token. It listens only on loopback, so it is not declared as a
+# container port.
 _LOOPBACK_PORT = 8083
 
 
@@ -26,8 +27,8 @@ class Counter(pulumi.ComponentResource):
     """The counter's replicas and their Service.
 
     Attributes:
-        node_port: The port that answers on every node, or 0 if there is none.
-        url: The address for clients in the cluster.
+        node_port: The Service's node port, or 0 if it has none.
+        url: The URL for clients in the cluster.
     """
 
     def __init__(self, shared: SharedArgs, endpoints: Endpoints, etcd: EtcdCluster) -> None:
@@ -38,7 +39,7 @@ class Counter(pulumi.ComponentResource):
             spec=apps.DeploymentSpecArgs(
                 replicas=shared.settings["counter_replicas"],
                 selector=LabelSelectorArgs(match_labels=Workload.COUNTER.selector),
-                # A new pod must be ready before an old one goes.
+                # A new pod must be ready before an old pod is stopped.
                 strategy=apps.DeploymentStrategyArgs(
                     type="RollingUpdate",
                     rolling_update=apps.RollingUpdateDeploymentArgs(max_unavailable=0, max_surge=1),
@@ -46,8 +47,8 @@ class Counter(pulumi.ComponentResource):
                 progress_deadline_seconds=120,
                 template=shared.resolved(lambda plain: _pods(plain, endpoints)),
             ),
-            # Replicas are not ready without etcd. They start after it, so a failed rollout means that they have a
-            # problem themselves.
+            # Replicas are not ready without etcd. They are deployed after etcd, so that a failed rollout points to a
+            # problem in the replicas themselves.
             opts=pulumi.ResourceOptions(
                 parent=self,
                 depends_on=[etcd.stateful_set],
@@ -78,7 +79,7 @@ def _service(shared: SharedArgs) -> core.ServiceSpecArgs:
 
 
 def _pods(shared: SharedArgs, endpoints: Endpoints) -> core.PodTemplateSpecArgs:
-    # The clients are part of the pods' template, so the replicas are replaced when they change.
+    # The client list is part of the pod template, so changing it replaces the replicas.
     clients = shared.settings["clients"]
     access = {"COUNTER_CLIENTS": json.dumps(clients, sort_keys=True), "LOOPBACK_PORT": str(_LOOPBACK_PORT)}
     return pod_template(
@@ -100,14 +101,14 @@ def _pods(shared: SharedArgs, endpoints: Endpoints) -> core.PodTemplateSpecArgs:
             "LOG_LEVEL": shared.settings["counter_log_level"],
             **(access if clients else {}),
         },
-        # Clients don't use the port of the probes. Otherwise an overloaded replica would be restarted or get no more
-        # requests, which would overload the others.
-        # Readiness depends on etcd: the program answers within 2 s, with 503 if etcd does not answer.
+        # Probes use a different port than clients. Otherwise an overloaded replica would fail its probes and be
+        # restarted or taken out of the Service, which would overload the other replicas.
+        # Readiness depends on etcd. The replica responds within 2 s, with 503 if etcd does not answer.
         readiness=http_probe("/healthz", every=3, failures=2, timeout=3),
-        # Liveness does not depend on etcd, which a restart would not repair. It fails when the loop that serves clients
-        # hangs.
+        # Liveness does not depend on etcd, which a restart would not repair. The probe fails when the event loop that
+        # serves clients hangs.
         liveness=http_probe("/livez", every=10, failures=6, timeout=5),
-        # Kubernetes asks the program to exit only after this delay, when nodes have stopped sending it requests.
+        # Delay SIGTERM until the nodes have stopped routing requests to the pod.
         pre_stop=core.LifecycleHandlerArgs(sleep=core.SleepActionArgs(seconds=5)),
         grace_seconds=45,
         spread=spread_replicas(shared.settings),

@@ -1,4 +1,6 @@
-"""The addresses of etcd's members. They are fixed first, because the controller and backup start before the members."""
+"""The etcd members' URLs. They are declared early, because the controller and the backup service need them, and start
+before the members.
+"""
 
 import pulumi
 from pulumi_kubernetes.core import v1 as core
@@ -8,14 +10,14 @@ from ha_counter.resources.shared import SharedArgs, labels
 
 
 class Endpoints(pulumi.ComponentResource):
-    """The members' addresses, in the ConfigMap `etcd-config`, for pods to read.
+    """The ConfigMap `etcd-config`, from which pods read the members' URLs.
 
     Attributes:
-        urls: The members' client URLs, with commas between them.
+        urls: The members' client URLs, separated by commas.
         config_map: The name of the ConfigMap, which also says how many members are wanted.
         env_source: The source of the URLs, for a container's environment.
-        annotation: For pods that read the ConfigMap. They read it only when they start, and roll when this annotation
-            changes.
+        annotation: An annotation that triggers a rollout when the URLs change, because pods read the ConfigMap only
+            at startup.
     """
 
     def __init__(self, shared: SharedArgs) -> None:

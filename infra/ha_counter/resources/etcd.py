@@ -26,8 +26,8 @@ from ha_counter.resources.workloads import (
 _LABELS = labels(Workload.ETCD, "database")
 _PORTS = PORTS[Workload.ETCD]
 
-# Seconds that a member has to stop: up to 60 until the others are a quorum without it, 8 for a snapshot, and the rest
-# for etcd itself.
+# A member's grace period, in seconds: up to 60 to wait until the other members have a quorum without it, 8 for a
+# snapshot, and the rest for etcd's own shutdown.
 _GRACE_SECONDS = 120
 
 
@@ -37,28 +37,28 @@ class EtcdCluster(pulumi.ComponentResource):
     Member N is pod `etcd-N`; the others and all clients know it as `etcdN`, the name of its Service.
 
     Attributes:
-        stateful_set: The StatefulSet. Pulumi is done with it once all members are updated and ready.
+        stateful_set: The StatefulSet. Pulumi considers it deployed once all members are updated and ready.
     """
 
     def __init__(self, shared: SharedArgs, controller: Controller, backup: Backup | None) -> None:
         super().__init__("ha-counter:index:EtcdCluster", "etcd", None, shared.opts)
         self._shared = shared
-        # The first is the headless Service that a StatefulSet must name. The others are for the members, as many as
-        # there may ever be: a surplus member must stay reachable until etcd has removed it.
+        # `etcd` is the headless Service that a StatefulSet requires. The per-member Services exist for the maximum
+        # number of members, because after a scale-down a member must stay reachable until etcd has removed it.
         services = [self._service("etcd"), *(self._service(name, pod) for pod, name in enumerate(MEMBER_NAMES))]
         self.stateful_set = apps.StatefulSet(
             "etcd",
             metadata=shared.metadata(_LABELS, "etcd", AWAIT_ROLLOUT_UNLESS_STOPPED),
-            # Kubernetes can't change service_name, pod_management_policy, selector and volume_claim_templates later:
-            # the whole StatefulSet would have to be replaced, which is an outage.
+            # service_name, pod_management_policy, selector and volume_claim_templates are immutable. Changing one would
+            # replace the whole StatefulSet, which causes an outage.
             spec=apps.StatefulSetSpecArgs(
                 service_name="etcd",
                 # OrderedReady would never get past the first pod, which is not ready without the others.
                 pod_management_policy="Parallel",
-                # The controller replaces outdated pods (app/controller/rollout.py). Kubernetes 1.37 would replace all
-                # that are not ready at once, and none is ready while the quorum is lost for a moment.
+                # The controller replaces outdated pods (app/controller/rollout.py). With RollingUpdate, Kubernetes 1.37
+                # would replace all unready pods at once, and a brief loss of quorum makes every pod unready.
                 update_strategy=apps.StatefulSetUpdateStrategyArgs(type="OnDelete"),
-                # Only the initial number: later the controller scales the StatefulSet.
+                # This is only the initial number. Afterwards, the controller scales the StatefulSet.
                 replicas=shared.settings["etcd_members"],
                 selector=LabelSelectorArgs(match_labels=Workload.ETCD.selector),
                 template=shared.resolved(lambda plain: _pods(plain, controller, backup)),
@@ -69,11 +69,12 @@ class EtcdCluster(pulumi.ComponentResource):
             opts=pulumi.ResourceOptions(
                 parent=self,
                 depends_on=[
-                    # Without the Services, a member's first DNS query for the others fails, and DNS caches that for a
-                    # while.
+                    # Without the Services, a member's first DNS query for its peers fails, and the failure is cached
+                    # for a while.
                     *services,
-                    # A member without data waits for the controller's answer. It also waits for backup, which is not
-                    # listed here, because an update must reach the members even if backup can't run.
+                    # A member without data waits for the controller's order. It also waits for the backup service, but
+                    # that is not a dependency here, because an update must reach the members even if the backup service
+                    # can't run.
                     controller.service,
                 ],
                 ignore_changes=["spec.replicas"],
@@ -84,7 +85,8 @@ class EtcdCluster(pulumi.ComponentResource):
         core.Service(
             "etcd-client",
             metadata=shared.metadata(_LABELS, "etcd-client", SKIP_AWAIT),
-            # With all labels, because Gatekeeper's `uniqueserviceselector` denies the selector that `etcd` has.
+            # Select by all labels, because Gatekeeper's `uniqueserviceselector` policy rejects a Service with the same
+            # selector as the Service `etcd`.
             spec=core.ServiceSpecArgs(selector=_LABELS, ports=service_ports(client=_PORTS["client"])),
             opts=pulumi.ResourceOptions(parent=self),
         )
@@ -121,25 +123,25 @@ def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> 
             "MY_POD_UID": env_from_pod("metadata.uid"),
             "CONTROLLER_URL": controller.url,
             "BACKUP_URL": backup.url if backup else "",
-            # Not the volume's root, which belongs to whoever created the volume.
+            # Use a subdirectory, because the volume's root is owned by whichever user provisioned it.
             "DATA_DIR": "/var/lib/etcd/data",
             "GOMAXPROCS": env_from_cpu_limit(),
-            # Without it, Go's heap grows to twice the memory that is in use, even beyond the container's limit.
+            # Without GOMEMLIMIT, Go's heap grows to twice the live memory, even beyond the container's limit.
             "GOMEMLIMIT": str(int(parse_quantity(shared.settings["etcd_memory_limit"]) * 9 / 10)),
             "QUOTA": str(quota(shared.settings)),
-            # For people who use etcdctl in the container.
+            # These variables let you run etcdctl in the container without TLS flags.
             **{f"ETCDCTL_{option}": f"{TLS_FOLDER}/{file}" for option, file in tls_files.items()},
         },
         mounts={"data": "/var/lib/etcd"},
-        # /livez succeeds without a quorum, too: restarting a member that lost the others would only make things worse.
-        # A member with much data takes minutes to start. Before that, it may wait for the controller's order, or for a
-        # person's decision.
+        # /livez succeeds even without a quorum, because restarting a member that has lost its peers would only make
+        # things worse. The startup probe allows a day, because a member with much data takes minutes to start, and may
+        # first wait for the controller's order or for a manual request.
         startup=http_probe("/livez", every=1, failures=24 * 60 * 60, timeout=5),
         # A healthy member on a busy disk may need more than the default timeout of 1 s.
         liveness=http_probe("/livez", every=10, failures=30, timeout=5),
         readiness=http_probe("/readyz", every=3, failures=3, timeout=5),
-        # The member serves until the others are a quorum without it. If it is the leader, it then asks backup for a
-        # snapshot.
+        # The member keeps serving until the other members have a quorum without it. If it is the leader, it then
+        # requests a snapshot from the backup service.
         pre_stop=core.LifecycleHandlerArgs(exec_=core.ExecActionArgs(command=["python", "-m", "member.pre_stop"])),
         grace_seconds=_GRACE_SECONDS,
         spread=spread_members(shared.settings),
@@ -156,12 +158,12 @@ def quota(settings: Settings) -> int:
 
 
 def database_room(settings: Settings) -> int:
-    """Return how many bytes of the database may be in use before increments with a new key, or of a new counter, are
+    """Return the database's capacity in bytes. Above it, increments with a new idempotency key or for a new counter are
     rejected.
 
-    That is 60% of the quota, because revisions of the totals and partly free pages need the rest. It is also at most
-    20% of the memory: a key's result takes 83 bytes in the database, but 205 bytes of a member's heap (measured), and
-    if more than half of the memory is live, the garbage collector takes all processors. Slow clients may use a
-    quarter more (app/counter/room.py).
+    The capacity is 60% of the quota, because revisions of the totals and partly free pages need the rest. It is also at
+    most 20% of the memory limit. A result takes 83 bytes in the database, but 205 bytes of a member's heap (measured),
+    and if more than half of the memory is live, the garbage collector uses all CPUs. Slow clients may use a quarter
+    more (app/counter/room.py).
     """
     return min(quota(settings) * 6 // 10, int(parse_quantity(settings["etcd_memory_limit"]) / 5))

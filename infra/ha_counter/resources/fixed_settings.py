@@ -20,21 +20,21 @@ _MEMBER_VOLUME_KEYS = {"etcdStorage", "etcdStorageClass"}
 def verified_context(
     settings: Settings, inspection: pulumi.Output[Inspection], parent: pulumi.Resource | None
 ) -> pulumi.Output[str]:
-    """Return the kubeconfig's context to deploy to, once it is certain that no fixed setting has changed.
+    """Return the kubeconfig context to deploy to, as an Output that resolves only if no fixed setting has changed.
 
-    Everything that is deployed needs the context, and so waits for this check. The stack remembers the values of its
-    first deployment in a `Stash`, which keeps its first value until the stack is destroyed, and is known in previews.
-    (Other ways don't work: `protect` would also refuse to destroy the stack, and the stack's own outputs, read through
-    a `StackReference`, change even if the run was refused.)
+    Every deployed resource needs the context, and so waits for this check. The stack stores the values from its first
+    deployment in a `Stash`, which keeps its first value until the stack is destroyed, and is known in previews. The
+    alternatives don't work: `protect` would also block destroying the stack, and the stack's own outputs, read through
+    a `StackReference`, change even if the update is rejected.
 
-    When the output is resolved, raises pulumi.RunError if a fixed setting of a live stack has changed.
+    Resolving the Output raises pulumi.RunError if a fixed setting of a live stack has changed.
     """
     values = {config_key(name): value for name, value in settings.items()}
-    # The texts wait for the inspection, so that a stack remembers no value that it refuses.
+    # `texts` depends on the inspection, so that the stack never stores a value that the inspection rejects.
     texts = pulumi.Output.all(inspection, pulumi.Output.all(**{key: values[key] for key in _FIXED})).apply(
         lambda both: {key: as_text(value) for key, value in both[1].items()}
     )
-    # The settings of the snapshots' volume are remembered separately, because a stack may get that volume later.
+    # The snapshot volume's settings have their own stash, because a stack may add that volume later.
     snapshot_keys = [key for key in _FIXED if key.startswith("snapshot")]
     stashed_keys = {"fixed-settings": [key for key in _FIXED if key not in snapshot_keys]}
     if settings["snapshot_volume"] == "server":
@@ -45,13 +45,14 @@ def verified_context(
     async def refuse_for_new_stack(args: pulumi.ResourceHookArgs) -> None:
         """Raise ValueError if the kubeconfig lacks the context, volumes are too small, or the namespace is taken.
 
-        Otherwise, the stack would remember the wrong values.
+        Otherwise, the stack would store the wrong values, and refuse to change them later.
         """
         known_texts, inspected = await texts.future(), await inspection.future()
         if known_texts is None or inspected is None:
             return  # in a preview
-        # Only new volumes are checked, because the size of an existing one can't change. The members' volumes exist
-        # if a live stack gets the NFS server later. The snapshots' claim exists if an earlier release has made it.
+        # Check only the sizes of new volumes, because existing ones can't be resized. When a live stack adds the NFS
+        # server, the member volumes already exist. When `fixed-claim-settings` is created, an earlier release may
+        # already have created the snapshot claim.
         problems = []
         if args.name == "fixed-settings":
             problems = [*volume_size_problems(known_texts), *inspected.problems_of_new_stack]
@@ -79,7 +80,7 @@ def _context_if_unchanged(texts: Mapping[str, str], inspection: Inspection, *sta
     deployed = {"etcdTls": "false"}  # in stacks that are older than this setting
     for values in stashed:
         deployed.update(values)
-    # A stack that was deployed to the current context may name one later, if that leads to its count.
+    # A stack that was deployed without `context` may set it later, provided that the named cluster has its record.
     if not deployed.get("context") and inspection.has_count:
         deployed["context"] = texts["context"]
     changed = [key for key in _FIXED if texts[key] != deployed.get(key, texts[key])]
@@ -94,7 +95,7 @@ def _context_if_unchanged(texts: Mapping[str, str], inspection: Inspection, *sta
 
 
 def _advice_for_change(changed: Sequence[str], old: Mapping[str, str], new: Mapping[str, str]) -> str:
-    """Return how to get the new values of fixed settings without losing the count."""
+    """Return advice on how to change fixed settings without losing the count."""
     old_flags, new_flags = (command_flags(each["context"], each["namespace"]) for each in (old, new))
     if _MEMBER_VOLUME_KEYS.issuperset(changed):
         way = (

@@ -1,4 +1,4 @@
-"""The container images: where they come from, and how pods name them."""
+"""The container images: how they are built and delivered, and how pods refer to them."""
 
 import base64
 import json
@@ -23,8 +23,8 @@ class Images(pulumi.ComponentResource):
     """The images of all workloads.
 
     Attributes:
-        references: The reference by which pods name each image. If the image was built here, its reference changes
-            exactly when its content does, so that pods roll.
+        references: The image reference for each workload's pods. If this program builds the image, the reference
+            changes exactly when the content does, which triggers a rollout.
         node_selector: Labels of the nodes that the images are for.
     """
 
@@ -35,7 +35,7 @@ class Images(pulumi.ComponentResource):
         needed = needed_images(settings["snapshot_volume"])
         is_built = settings["image_delivery"] != "existing"
         platform = resolved(settings, lambda plain: plain["platform"] or (detect_platform(plain) if is_built else None))
-        # The platform is no secret, even if it was found out with a secret kubeconfig.
+        # The platform is not secret, even if it was detected with a secret kubeconfig.
         self._platform = pulumi.Output.unsecret(pulumi.Output.from_input(platform))
         if not is_built:
             texts = cast(Mapping[str, str], settings)
@@ -58,9 +58,9 @@ class Images(pulumi.ComponentResource):
     def _load(self, needed: Sequence[str], cluster: pulumi.Input[str]) -> dict[str, pulumi.Output[str]]:
         """Build the images, and copy them into the nodes, which are on this machine.
 
-        The stack remembers which images were copied last, but only after the copy, so a failed copy is repeated. Nodes
-        that join later don't get the images. The kubelets delete old images. (`pulumi.dynamic` can't be used here: its
-        plugin does not find the virtual environment of a program in a subfolder.)
+        The stack records the copied images only after the copy succeeds, so the next run retries a failed copy. Nodes
+        that join later don't get the images. The kubelets delete old images. (`pulumi.dynamic` can't be used here,
+        because its plugin does not find the virtual environment of a program in a subfolder.)
         """
 
         async def copy(change: pulumi.ResourceHookArgs) -> None:
@@ -80,14 +80,14 @@ class Images(pulumi.ComponentResource):
                 parent=self, hooks=pulumi.ResourceHookBinding(before_create=[copy], before_update=[copy])
             ),
         )
-        # Pods wait for the copy of all images, but roll only when their own image changes.
+        # Each workload waits until all images are copied, but is rolled out again only when its own image changes.
         return {image: pulumi.Output.all(tag, copied.urn).apply(lambda both: both[0]) for image, tag in tags.items()}
 
     def _build_and_tag(self, image: str) -> pulumi.Output[str]:
-        """Build an image, and name it by its content."""
+        """Build an image, and give it a tag that is derived from its content."""
         name = f"ha-counter-{image}"
-        # An image that was not pushed has no digest, so `repo_digest` is Docker's image ID. Nodes don't know these IDs,
-        # so the ID becomes a tag. Nodes that have an image with this tag don't pull it.
+        # An image that was not pushed has no digest, so `repo_digest` is Docker's image ID. Nodes can't look up images
+        # by that ID, so the ID is turned into a tag. A node that already has the tag doesn't try to pull it.
         image_id = self._build(image, name, skip_push=True).repo_digest
         return docker.Tag(
             image,
@@ -123,10 +123,10 @@ class Images(pulumi.ComponentResource):
 def make_pull_secrets(
     name: str, settings: Settings, namespace: pulumi.Input[str], opts: pulumi.ResourceOptions
 ) -> list[pulumi.Output[str]]:
-    """Declare a Secret for pulling images, and return its name in a list. If the registry needs no login, return an
-    empty list.
+    """Declare an image pull Secret, and return its name in a list. The list is empty if the registry needs no
+    credentials.
 
-    Pulumi generates the name in the cluster, so a new password gets a new Secret, and pods roll to it.
+    Pulumi auto-names the Secret, so a new password gets a new Secret, which triggers a rollout of the pods.
     """
     if not settings["registry_user"]:
         return []

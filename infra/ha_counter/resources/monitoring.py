@@ -1,4 +1,4 @@
-"""Objects for the Prometheus operator (https://prometheus-operator.dev): where the metrics are, and when to alert."""
+"""Objects for the Prometheus operator (https://prometheus-operator.dev): scrape targets and alerting rules."""
 
 import pulumi
 import yaml

@@ -17,13 +17,15 @@ def make_namespace(
     existing: pulumi.Output[Object | None],
     retained: pulumi.ResourceOptions,
 ) -> core.Namespace:
-    """Declare a namespace. It outlives the stack, because deleting it would delete its volumes. The next deployment
-    uses them again.
+    """Declare a namespace. It outlives the stack, because deleting it would delete the volumes that the next deployment
+    reuses.
 
-    In a new namespace, Kubernetes rejects pods that don't meet this Pod Security Standard
-    (https://kubernetes.io/docs/concepts/security/pod-security-standards/), and warns about workloads that would create
-    such pods. One that exists may have pods of others, so it only keeps what an earlier deployment gave it. `existing`
-    is its metadata, or NOT_ASKED.
+    A new namespace gets labels for the Pod Security Standard `pod_security`
+    (https://kubernetes.io/docs/concepts/security/pod-security-standards/). Kubernetes then rejects pods that violate
+    the standard, and warns about workloads that would create such pods. An existing namespace may contain foreign pods,
+    so it only keeps the labels that an earlier deployment set.
+
+    `existing` is the live namespace's metadata, None if the namespace does not exist, or NOT_ASKED.
     """
     labels = {f"pod-security.kubernetes.io/{mode}": str(pod_security) for mode in ("enforce", "warn", "audit")}
 
@@ -36,7 +38,10 @@ def make_namespace(
         return ObjectMetaArgs(name=plain_name, labels=own_labels or None, annotations=OWN_NAMESPACE)
 
     async def keep_metadata_if_not_asked(args: pulumi.ResourceTransformArgs) -> pulumi.ResourceTransformResult | None:
-        """Keep Pulumi from removing what an earlier run has set. Only a transform's options can wait for an Output."""
+        """Keep the labels and annotations from an earlier run if the cluster could not be queried.
+
+        This is a transform, because only a transform can set resource options that depend on an Output.
+        """
         if await existing.future() != NOT_ASKED:
             return None
         args.opts.ignore_changes = ["metadata.labels", "metadata.annotations"]

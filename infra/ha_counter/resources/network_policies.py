@@ -20,21 +20,21 @@ _LABELS = labels("network-policies", "network")
 CLIENTS: dict[Workload, dict[str, Sequence[Workload]]] = {
     Workload.ETCD: {
         "client": [Workload.COUNTER, Workload.ETCD, Workload.CONTROLLER, Workload.BACKUP],
-        # The controller asks members for their cluster's ID on this port, because without a quorum they serve no
-        # clients.
+        # The controller reads the cluster ID from this port, because members serve no clients without a quorum.
         "peer": [Workload.ETCD, Workload.CONTROLLER],
         "metrics": [],
     },
     Workload.COUNTER: {"http": [], "peer": [Workload.COUNTER], "metrics": []},
-    # Only members may use `http`: whoever claims to be a member without data gets that member's place. Counters show
-    # the status of the controller and of backup on their page.
+    # Only members may use `http`, because any caller that claims to be a member without data takes that member's place.
+    # Replicas use `metrics` to show the status of the controller and the backup service on the status page.
     Workload.CONTROLLER: {"http": [Workload.ETCD], "metrics": [Workload.COUNTER]},
-    # Only members and the controller may use `http`, because backup hands out all data, and accepts uploads.
+    # Only members and the controller may use `http`, because it serves all data, and accepts uploads.
     Workload.BACKUP: {"http": [Workload.ETCD, Workload.CONTROLLER], "metrics": [Workload.COUNTER]},
 }
 
-# All addresses, each with the exceptions: link-local ones, and those of clouds' metadata services, which hand out the
-# nodes' credentials. Most have 169.254.169.254. Alibaba's, and the IPv6 ones of Amazon and Google, are listed.
+# All IPv4 and IPv6 addresses, except link-local ranges and cloud metadata services, which hand out the nodes'
+# credentials. Most metadata services use the link-local 169.254.169.254. The other entries are Alibaba's address, and
+# Amazon's and Google's IPv6 addresses.
 _ALL_BUT_METADATA = {
     "0.0.0.0/0": ["169.254.0.0/16", "100.100.100.200/32"],
     "::/0": ["fe80::/10", "fd00:ec2::/32", "fd20:ce::254/128"],
@@ -42,8 +42,9 @@ _ALL_BUT_METADATA = {
 
 
 class NetworkPolicies(pulumi.ComponentResource):
-    """The policies, which only some network plugins enforce. The kubelet's probes need none: a node reaches its own
-    pods.
+    """The NetworkPolicies, which only some network plugins enforce.
+
+    The kubelet's probes need no rule, because a node can always reach its own pods.
     """
 
     def __init__(self, shared: SharedArgs) -> None:
@@ -74,8 +75,8 @@ def _ingress(workload: Workload, port: str, deployed: Sequence[Workload]) -> net
 def _egress(
     workload: Workload, deployed: Sequence[Workload], shared: SharedArgs
 ) -> list[networking.NetworkPolicyEgressRuleArgs]:
-    # These rules have the ports' numbers. Cilium drops a rule with a port's name if that name stands for another number
-    # in any other pod of the cluster.
+    # Egress rules use port numbers, because Cilium drops a rule with a named port if any other pod in the cluster uses
+    # that name for a different number.
     servers = [
         networking.NetworkPolicyEgressRuleArgs(ports=_ports(PORTS[server][port]), to=[_pods_of(server)])
         for server in deployed
@@ -99,7 +100,7 @@ def _egress(
         networking.NetworkPolicyEgressRuleArgs(ports=dns_ports),
     ]
     if workload is Workload.CONTROLLER:
-        # The ports on which clusters serve Kubernetes' API. Its address may change, so any is allowed.
+        # The usual ports of the Kubernetes API server. Its address may change, so any address is allowed.
         rules.append(networking.NetworkPolicyEgressRuleArgs(ports=_ports(443, 6443, 8443, 16443)))
     if workload is Workload.BACKUP and shared.settings["offsite_url"]:
         rules += _bucket_egress(parse_endpoint(shared.settings["offsite_endpoint"]))
@@ -107,7 +108,7 @@ def _egress(
 
 
 def _bucket_egress(server: BucketServer) -> list[networking.NetworkPolicyEgressRuleArgs]:
-    """Return the rules by which backup reaches the bucket. A policy can't name a host, only addresses and pods."""
+    """Return the egress rules for the bucket. A NetworkPolicy can select addresses and pods, but not host names."""
     if not isinstance(server.host, str):
         return [_to_networks({str(ip_network(server.host)): []}, server.port)]
     if service := re.fullmatch(r"[^.]+(?:\.([^.]+)\.svc(?:\..*)?)?", server.host):
@@ -119,16 +120,16 @@ def _bucket_egress(server: BucketServer) -> list[networking.NetworkPolicyEgressR
 
 
 def _to_networks(exceptions: dict[str, list[str]], port: int) -> networking.NetworkPolicyEgressRuleArgs:
-    """Return a rule for one port of some networks. `exceptions` has each network with the parts that stay blocked."""
+    """Return an egress rule for one port. `exceptions` maps each allowed network to its subnets that stay blocked."""
     blocks = [networking.IPBlockArgs(cidr=network, except_=parts or None) for network, parts in exceptions.items()]
     peers = [networking.NetworkPolicyPeerArgs(ip_block=block) for block in blocks]
     return networking.NetworkPolicyEgressRuleArgs(ports=_ports(port), to=peers)
 
 
 def _to_service_in(namespace: str | None) -> networking.NetworkPolicyEgressRuleArgs:
-    """Return a rule for the pods of others in a namespace, or in ours for None.
+    """Return an egress rule for all pods but ours in a namespace. None means our own namespace.
 
-    It has no port, because policies see the pod's port, which may not be the Service's.
+    The rule allows all ports, because policies apply to the pod's port, which may differ from the Service's port.
     """
     not_ours = [
         LabelSelectorRequirementArgs(key=key, operator="NotIn", values=[value]) for key, value in PART_OF.items()

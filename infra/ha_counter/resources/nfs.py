@@ -1,4 +1,4 @@
-"""Storage for the snapshots: an NFS server that is deployed for them, or one that exists already."""
+"""Snapshot storage on NFS, with either a dedicated server that this program deploys, or an existing server."""
 
 import hashlib
 import re
@@ -24,13 +24,14 @@ _PORT = PORTS[Workload.NFS]["nfs"]
 # The path that the server exports.
 _EXPORT = "/snapshots"
 
-# An NFS volume must have a size, but nothing enforces it: the limit is the server's free space.
+# An NFS volume must declare a size, but nothing enforces it. The real limit is the server's free space.
 _ANY_SIZE = {"storage": "1Gi"}
 
-# A "hard" mount waits for a dead server forever and can't be unmounted: its pod hangs, and the kubelet with it. With
-# "soft", requests fail once the connection breaks, which takes 7.5 s without an acknowledgment: `timeo`, and as much
-# again for each of `retrans`. But a server whose disk hangs still acknowledges, and its clients wait for it forever
-# (rpc_check_timeout in Linux' net/sunrpc/clnt.c, for NFSv4). So backup checks its volume (app/backup/volume_check.py).
+# A "hard" mount waits for a dead server forever and can't be unmounted, so its pod and the kubelet hang. With "soft",
+# requests fail once the connection breaks, which takes 7.5 s without an acknowledgment: `timeo` (2.5 s) for the first
+# attempt and for each of the `retrans` retries. However, a server whose disk hangs still acknowledges packets, and its
+# clients wait forever (for NFSv4, see rpc_check_timeout in Linux's net/sunrpc/clnt.c). That is why the backup service
+# checks its volume (app/backup/volume_check.py).
 _MOUNT_OPTIONS = ["nfsvers=4.1", "soft", "timeo=25", "retrans=2"]
 
 # If any of these is missing, the server does not start, or rejects requests. It acts as the user of each client
@@ -40,11 +41,11 @@ _CAPABILITIES = ("CHOWN", "DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "SETGID",
 
 
 class NfsServer(pulumi.ComponentResource):
-    """An NFS server in a namespace of its own, because Pod Security allows what it needs only in `privileged` ones: the
-    capability DAC_READ_SEARCH, and a system call that the usual seccomp profile forbids.
+    """An NFS server in a namespace of its own, because it needs the Pod Security level `privileged`. It uses the
+    capability DAC_READ_SEARCH, and a system call that the default seccomp profile blocks.
 
     Attributes:
-        export: HOST:/PATH of its volume, as in the setting `snapshotExport`. It is known once the server is ready.
+        export: The export as HOST:/PATH, like the setting `snapshotExport`. It is known once the server is ready.
     """
 
     def __init__(self, shared: SharedArgs) -> None:
@@ -63,7 +64,7 @@ class NfsServer(pulumi.ComponentResource):
         server = apps.StatefulSet(
             "nfs",
             metadata=own_shared.metadata(_LABELS, "nfs", AWAIT_ROLLOUT),
-            # As with etcd's, service name, pod management, selector and volume claims can't be changed later.
+            # service_name, pod_management_policy, selector and volume_claim_templates are immutable.
             spec=apps.StatefulSetSpecArgs(
                 service_name="nfs-service",
                 # With OrderedReady, Kubernetes would never replace a pod that does not become ready.
@@ -75,8 +76,8 @@ class NfsServer(pulumi.ComponentResource):
             ),
             opts=pulumi.ResourceOptions(parent=self, depends_on=[policy], custom_timeouts=rollout_timeouts()),
         )
-        # Made after the server, so that nobody mounts the export before it is served. Pulumi deletes in reverse order:
-        # the clients first, then the Service, then the server.
+        # The Service is created after the server, so that no node mounts the export before it is served. Pulumi deletes
+        # in reverse order: the clients first, then the Service, then the server.
         service = core.Service(
             "nfs-service",
             metadata=own_shared.metadata(_LABELS, "nfs-service"),
@@ -90,7 +91,7 @@ class NfsServer(pulumi.ComponentResource):
 
 
 def _nfs_only(shared: SharedArgs) -> networking.NetworkPolicySpecArgs:
-    """Allow only NFS, and only from the nodes' networks, or from everywhere if there are none.
+    """Allow only NFS traffic, and only from `nodeNetworks`. If that setting is empty, allow any source.
 
     The clients are the nodes, which mount the volume for their pods. A policy can select nodes only by address.
     """
@@ -120,7 +121,7 @@ def _pods(shared: SharedArgs) -> core.PodTemplateSpecArgs:
         liveness=_probe(every=30, failures=3),
         grace_seconds=30,
         mounts={"data": "/data"},
-        # For the file with the server's process ID, and one with which it tests locks.
+        # For the server's PID file, and for a file with which it tests locking.
         scratch={"/run": "16Mi", "/tmp": "16Mi"},
         security=core.PodSecurityContextArgs(
             run_as_non_root=False,
@@ -147,9 +148,10 @@ def _probe(every: int, failures: int) -> core.ProbeArgs:
 
 
 class NfsVolume(pulumi.ComponentResource):
-    """A PersistentVolume, the only object that can have mount options, and the claim to it.
+    """An NFS PersistentVolume and its claim. A pod's inline NFS volume would not allow mount options.
 
-    Neither can be changed later. So both are named after server and path: if these change, Pulumi makes new ones.
+    Both objects are immutable. Their names are derived from the server and the path, so that Pulumi creates new objects
+    if either changes.
 
     Attributes:
         claim: The claim's name, for pods to mount it.
@@ -173,7 +175,7 @@ class NfsVolume(pulumi.ComponentResource):
                 storage_class_name="",
                 mount_options=_MOUNT_OPTIONS,
                 nfs=core.NFSVolumeSourceArgs(server=server, path=path),
-                # Reserved for our claim. Otherwise any claim that fits, of any namespace, could take the volume.
+                # Reserve the volume for our claim. Otherwise a matching claim from any namespace could bind to it.
                 claim_ref=core.ObjectReferenceArgs(
                     api_version="v1",
                     kind="PersistentVolumeClaim",
@@ -199,7 +201,7 @@ class NfsVolume(pulumi.ComponentResource):
 
 
 def _volume_name(export: str, namespace: str) -> str:
-    """Return a valid object name: etcd-snapshots-10-0-0-7, plus a hash of the path if it is not our own server's."""
+    """Return an object name like etcd-snapshots-10-0-0-7, plus a hash of the path unless that is /snapshots."""
     server, _, path = export.rpartition(":")
     if server.startswith("${"):
         # In the manifests of `make render`, our own server's address is a variable. So the namespace tells deployments

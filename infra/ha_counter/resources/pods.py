@@ -18,17 +18,18 @@ TLS_FOLDER = "/tls"
 # The user that the Dockerfile gives its images.
 _USER = 65532
 
-# Ephemeral storage. Besides volumes, containers write only logs. The kubelet keeps 50 MiB of them, but checks that only
-# every 10 s, in which a replica that logs each request writes 20 MiB.
+# Ephemeral storage for logs, which are all that containers write outside their volumes. The kubelet keeps 50 MiB of
+# logs, but rotates them only every 10 s. In that time, a replica that logs each request writes 20 MiB.
 _LOGS_REQUEST = "64Mi"
 _LOGS_LIMIT = "256Mi"
 
-# Our pods have TLS of their own, and their NetworkPolicies would keep a mesh's proxy from its control plane. So they
-# opt out of Istio's sidecars, of its ambient mode, and of Linkerd.
+# Our pods use their own TLS, and their NetworkPolicies would cut off a service mesh's proxy from its control plane. So
+# the pods opt out of Istio's sidecars, Istio's ambient mode, and Linkerd.
 _NO_MESH_LABELS = {"sidecar.istio.io/inject": "false", "istio.io/dataplane-mode": "none"}
 _NO_MESH_ANNOTATIONS = {"linkerd.io/inject": "disabled"}
 
-# By default, cluster-autoscaler removes no node with a pod that has an emptyDir. Ours hold nothing that must be kept.
+# By default, cluster-autoscaler won't remove a node that runs a pod with an emptyDir. Our emptyDirs hold only temporary
+# files.
 _SAFE_TO_EVICT = {"cluster-autoscaler.kubernetes.io/safe-to-evict": "true"}
 
 # The settings that the Pod Security Standard `restricted` requires.
@@ -37,14 +38,14 @@ RESTRICTED = core.PodSecurityContextArgs(
     run_as_user=_USER,
     run_as_group=_USER,
     fs_group=_USER,
-    # Set the volume's permissions only once: later, that would open etcd's data dir to the group, and etcd wants it
-    # closed.
+    # Set the volume's permissions only once. Setting them again would give the group access to etcd's data dir, which
+    # etcd expects to be private.
     fs_group_change_policy="OnRootMismatch",
     seccomp_profile=core.SeccompProfileArgs(type="RuntimeDefault"),
 )
 
-# The controller and backup are replaced 30 s after their node is lost, not after Kubernetes' five minutes, because
-# members that lost their volumes wait for them.
+# The controller and backup pods are replaced 30 s after their node is marked as lost, instead of the default five
+# minutes, because members that have lost their volumes wait for these pods.
 _FAST_FAILOVER = [
     core.TolerationArgs(key=f"node.kubernetes.io/{taint}", operator="Exists", effect="NoExecute", toleration_seconds=30)
     for taint in ("not-ready", "unreachable")
@@ -56,29 +57,30 @@ def pod_template(
     workload: Workload,
     *,
     labels: Mapping[str, str],
-    annotations: Mapping[str, pulumi.Input[str]] = {},  # the pods roll when these change
+    annotations: Mapping[str, pulumi.Input[str]] = {},  # changing these triggers a rollout
     args: Sequence[str] = (),
     env: Mapping[str, str | core.EnvVarSourceArgs],
     readiness: core.ProbeArgs,
     liveness: core.ProbeArgs,
     startup: core.ProbeArgs | None = None,  # the other probes wait for it
     pre_stop: core.LifecycleHandlerArgs | None = None,
-    grace_seconds: int,  # `pre_stop` included
-    mounts: Mapping[str, str] = {},  # the paths of volumes, by their names
-    volumes: Sequence[core.VolumeArgs] = (),  # those that no StatefulSet adds
-    scratch: Mapping[str, str] = {},  # the size limits of empty volumes, by their paths
-    scratch_request: int = 0,  # bytes of these that the node must have
+    grace_seconds: int,  # includes the time for `pre_stop`
+    mounts: Mapping[str, str] = {},  # mount paths, by volume name
+    volumes: Sequence[core.VolumeArgs] = (),  # volumes other than a StatefulSet's claim templates
+    scratch: Mapping[str, str] = {},  # size limits of emptyDir volumes, by mount path
+    scratch_request: int = 0,  # bytes of ephemeral storage to request for `scratch`
     spread: Spread | None = None,
     has_fast_failover: bool = False,
-    service_account: pulumi.Input[str] | None = None,  # without one, pods have no access to Kubernetes' API
+    service_account: pulumi.Input[str] | None = None,  # if None, pods have no Kubernetes API access
     security: core.PodSecurityContextArgs = RESTRICTED,
-    capabilities: Sequence[str] = (),  # those that the container keeps
+    capabilities: Sequence[str] = (),  # Linux capabilities that the container keeps
 ) -> core.PodTemplateSpecArgs:
-    """Return the template of a workload's pods, which have one container. The workload determines its image, resources,
-    ports and certificate. Call this in `SharedArgs.resolved`.
+    """Return a workload's pod template, which has one container.
+
+    `workload` determines the image, resources, ports and certificate. Call this function through `SharedArgs.resolved`.
     """
     quantities = cast(Mapping[str, str], shared.settings)
-    # Kubernetes counts scratch volumes together with the logs.
+    # Both emptyDir volumes and logs count as ephemeral storage.
     disk_request = str(int(parse_quantity(_LOGS_REQUEST)) + scratch_request) if scratch_request else _LOGS_REQUEST
     disk_limit = str(int(sum(map(parse_quantity, [_LOGS_LIMIT, *scratch.values()])))) if scratch else _LOGS_LIMIT
     all_volumes = [*volumes]
@@ -89,7 +91,7 @@ def pod_template(
         all_mounts.append(core.VolumeMountArgs(name=name, mount_path=path))
     if workload in shared.tls_secrets:
         env = {**env, "TLS_DIR": TLS_FOLDER}
-        # Readable for the pod's own group, which is the program's.
+        # The files are readable by the pod's fsGroup, which is also the process's group.
         secret = core.SecretVolumeSourceArgs(secret_name=shared.tls_secrets[workload], default_mode=0o440)
         all_volumes.append(core.VolumeArgs(name="tls", secret=secret))
         all_mounts.append(core.VolumeMountArgs(name="tls", mount_path=TLS_FOLDER, read_only=True))
@@ -103,7 +105,7 @@ def pod_template(
         readiness_probe=readiness,
         liveness_probe=liveness,
         lifecycle=core.LifecycleArgs(pre_stop=pre_stop) if pre_stop else None,
-        # The pod's status gets the end of the log if the container fails, so that `make up` can say why.
+        # If the container fails, the end of its log goes into the pod's status, so that `make up` can show the cause.
         termination_message_policy="FallbackToLogsOnError",
         volume_mounts=all_mounts or None,
         resources=core.ResourceRequirementsArgs(
@@ -157,8 +159,8 @@ def pod_template(
             security_context=security,
             service_account_name=service_account,
             automount_service_account_token=service_account is not None,
-            # Otherwise every Service of the namespace adds variables like ETCD_PORT, which programs take for their
-            # settings.
+            # Otherwise every Service in the namespace adds variables like ETCD_PORT, which programs mistake for their
+            # own settings.
             enable_service_links=False,
         ),
     )
@@ -171,13 +173,14 @@ def _variable(name: str, value: str | core.EnvVarSourceArgs) -> core.EnvVarArgs:
 
 
 def env_from_pod(field: str) -> core.EnvVarSourceArgs:
-    """Return the source of a variable that has the value of one of the pod's fields."""
+    """Return an environment variable source for one of the pod's fields."""
     return core.EnvVarSourceArgs(field_ref=core.ObjectFieldSelectorArgs(field_path=field))
 
 
 def env_from_cpu_limit() -> core.EnvVarSourceArgs:
-    """Return the source of a variable that has the container's CPU limit, rounded up. Without it, Go programs would use
-    all of the node's processors.
+    """Return an environment variable source for the container's CPU limit, rounded up.
+
+    It is meant for GOMAXPROCS, without which Go programs would use all of the node's CPUs.
     """
     return core.EnvVarSourceArgs(resource_field_ref=core.ResourceFieldSelectorArgs(resource="limits.cpu", divisor="1"))
 
@@ -195,7 +198,7 @@ def http_probe(path: str, *, every: int, failures: int, timeout: int) -> core.Pr
 
 
 def tcp_probe() -> core.ProbeArgs:
-    """Return a probe that succeeds while the port `http` accepts connections, whatever happens to other services."""
+    """Return a probe that succeeds while the port `http` accepts connections, regardless of other services."""
     return core.ProbeArgs(
         tcp_socket=core.TCPSocketActionArgs(port="http"), period_seconds=10, failure_threshold=6, timeout_seconds=3
     )
@@ -204,8 +207,8 @@ def tcp_probe() -> core.ProbeArgs:
 def _scrape_annotations(shared: SharedArgs, workload: Workload) -> dict[str, str]:
     """Return the annotations by which Prometheus finds a pod's metrics, if the setting `monitoring` asks for them.
 
-    Kubernetes ignores them. The Prometheus configuration of https://github.com/prometheus-community/helm-charts uses
-    them.
+    Kubernetes itself ignores these annotations. The Prometheus chart in
+    https://github.com/prometheus-community/helm-charts is configured to use them.
     """
     port = PORTS[workload].get("metrics")
     if port is None or shared.settings["monitoring"] != "annotations":

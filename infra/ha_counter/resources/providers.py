@@ -13,16 +13,16 @@ from ha_counter.kube.kubeconfig import is_content
 def make_provider(
     name: str, settings: Settings, context: pulumi.Input[str], parent: pulumi.Resource | None, *, adopts: bool
 ) -> Provider:
-    """Declare a provider, which makes objects in the cluster. With `adopts`, it takes over objects that exist."""
+    """Declare a Kubernetes provider. With `adopts`, it takes over objects that already exist."""
     kubeconfig = cast(pulumi.Input[str], resolved(settings, _provider_kubeconfig))
     identifier = resolved(settings, lambda plain: plain["context"] or None)
     return Provider(
         name,
         context=context,
-        # With None, Pulumi would keep this machine's KUBECONFIG in the stack's state, and fail if that names several
-        # files.
+        # Pass "" rather than None. With None, Pulumi would store this machine's KUBECONFIG in the stack's state, and
+        # fail if that variable lists several files.
         kubeconfig=kubeconfig,
-        # Otherwise Pulumi replaces everything once the kubeconfig has another address or authority for the cluster.
+        # Otherwise Pulumi replaces all resources when the cluster's address or CA changes in the kubeconfig.
         cluster_identifier=identifier,
         # Otherwise Pulumi deletes a changed ConfigMap before it creates the new one, and pods can't start meanwhile.
         enable_config_map_mutable=None if adopts else True,

@@ -22,14 +22,14 @@ class SharedArgs:
 
     Attributes:
         settings: All settings.
-        namespace: The namespace that everything is made in.
+        namespace: The namespace that all objects are created in.
         existing_namespaces: See `Inspection.namespaces`.
-        images: The images' references, by the Dockerfile's targets. A workload without an image is not deployed.
+        images: The image references, by Dockerfile target. A workload without an image is not deployed.
         node_selector: Labels of the nodes that the images are for.
-        pull_secrets: Names of the Secrets to pull them with, if the registry needs a login.
-        tls_secrets: Names of the Secrets with the workloads' certificates; none without TLS.
-        opts: Options of all resources, with the provider of the cluster.
-        retained: Options of objects that outlive the stack. The next stack takes them over.
+        pull_secrets: Names of the image pull Secrets. Empty if the registry needs no credentials.
+        tls_secrets: Names of the Secrets with the workloads' certificates. Empty without TLS.
+        opts: The default resource options, which include the Kubernetes provider.
+        retained: The resource options for objects that outlive the stack. The next stack adopts these objects.
     """
 
     settings: Settings
@@ -43,7 +43,7 @@ class SharedArgs:
     retained: pulumi.ResourceOptions
 
     def resolved(self, compute: Callable[["SharedArgs"], _Result]) -> "_Result | pulumi.Output[_Result]":
-        """Return what a function computes from these arguments, once the settings that it reads are plain values."""
+        """Call `compute` with these arguments once the settings that it reads are known (see `outputs.resolved`)."""
         return resolved(self.settings, lambda settings: compute(replace(self, settings=settings)))
 
     def url(self, host: str, port: int) -> str:

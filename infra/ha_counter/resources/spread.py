@@ -1,4 +1,4 @@
-"""How members and replicas spread over zones and nodes, so that the loss of one of these leaves enough of them."""
+"""Scheduling rules that spread members and replicas, so that enough of them survive the loss of a zone or node."""
 
 from dataclasses import dataclass
 
@@ -19,10 +19,10 @@ class Spread:
 
 
 def spread_members(settings: Settings) -> Spread:
-    """Return the members' spread. It enforces the limits of the setting `spread`. All else is a preference."""
+    """Return the members' spread. The limits from the setting `spread` are required, and the rest is preferred."""
     limits = member_limits(settings["spread"], settings["etcd_members"])
-    # While there are fewer domains than `min_domains`, the scheduler acts as if another one had no pod. So `max_skew`
-    # is the largest number of members in any domain.
+    # While there are fewer domains than `min_domains`, the scheduler assumes an additional, empty domain. That turns
+    # `max_skew` into the maximum number of members per domain.
     constraints = [
         _constraint(Workload.ETCD, label, is_required=True, max_skew=limit, min_domains=MAX_MEMBERS)
         for label, limit in limits.items()
@@ -33,10 +33,10 @@ def spread_members(settings: Settings) -> Spread:
 
 
 def spread_replicas(settings: Settings) -> Spread:
-    """Return the replicas' spread. Zones are only a preference, because a replica has no volume that keeps it in one.
+    """Return the replicas' spread. Zones are only a preference, because no volume ties a replica to a zone.
 
-    Only replicas of the same revision count. An update starts new ones before it stops old ones, which would otherwise
-    take the places that the new ones should have in the end.
+    Only replicas of the same revision are counted. An update starts new replicas before it stops old ones, so counting
+    the old ones would leave the new ones unevenly spread.
     """
     revision = ["pod-template-hash"]
     by_node = _constraint(Workload.COUNTER, HOSTNAME, is_required=settings["spread"] == "required", same=revision)
@@ -50,7 +50,7 @@ def _constraint(
     is_required: bool,
     max_skew: int = 1,
     min_domains: int | None = None,
-    same: list[str] | None = None,  # only pods count that have the same values of these labels
+    same: list[str] | None = None,  # count only pods with the same values for these labels
 ) -> core.TopologySpreadConstraintArgs:
     """Return a constraint that keeps the numbers of pods in any two domains within `max_skew` of each other."""
     return core.TopologySpreadConstraintArgs(
@@ -66,11 +66,12 @@ def _constraint(
 
 
 def _prefer_other_zones(workload: Workload, same: list[str] | None = None) -> core.AffinityArgs:
-    """Return a preference for the zones with the fewest of the workload's pods. `same`: see `_constraint`.
+    """Return an anti-affinity that prefers the zones with the fewest pods of the workload. `same` is as in
+    `_constraint`.
 
-    A second constraint that is not required would say the same. But the scheduler ignores all such constraints on nodes
-    that lack the label of one, so pods would not even spread over nodes in a cluster without zones (`initPreScoreState`
-    in Kubernetes' pkg/scheduler/framework/plugins/podtopologyspread/scoring.go).
+    A second `ScheduleAnyway` constraint could express the same preference. But if a node lacks the label of one such
+    constraint, the scheduler ignores all of them for that node. In a cluster without zones, pods would then not even
+    spread over nodes (`initPreScoreState` in Kubernetes' pkg/scheduler/framework/plugins/podtopologyspread/scoring.go).
     """
     term = core.PodAffinityTermArgs(
         topology_key=ZONE, label_selector=LabelSelectorArgs(match_labels=workload.own_pods), match_label_keys=same

@@ -1,7 +1,7 @@
-"""The migration of the members' StatefulSet from the strategy `RollingUpdate` of earlier releases to `OnDelete`.
+"""The migration of the etcd StatefulSet from `RollingUpdate`, which earlier releases used, to `OnDelete`.
 
-These releases named no strategy, so the API server added `rollingUpdate: {partition: 0}`. `OnDelete` forbids that
-field, but server-side apply removes a field only if its own field manager is the only owner.
+Those releases set no strategy, so the API server added `rollingUpdate: {partition: 0}`. `OnDelete` forbids that field,
+but server-side apply removes a field only if the applying field manager is its only owner.
 """
 
 from typing import Any
@@ -16,15 +16,15 @@ from ha_counter.kube.objects import stateful_set
 # The output in which Pulumi's provider names the field manager that applies an object.
 FIELD_MANAGER_OUTPUT = "__fieldManager"
 
-# In the notation of `managedFields`. Kubernetes 1.37 adds `maxUnavailable`, too.
+# The old strategy's fields, in `managedFields` notation. Kubernetes 1.37 also adds `maxUnavailable`.
 _STRATEGY_FIELDS: dict[str, Any] = {"f:rollingUpdate": {".": {}, "f:partition": {}, "f:maxUnavailable": {}}}
 
 
 def migration_hooks(settings: Settings) -> pulumi.ResourceHookBinding:
     """Return hooks that make the program the only owner of the old strategy, so that its next apply removes it.
 
-    They run in previews, too, because the API server would reject a dry run as well. They change only `managedFields`.
-    A patch of the strategy itself would make its author an owner, and `OnDelete` would stay after going back.
+    The hooks also run in previews, because the API server would otherwise reject the dry run. They change only
+    `managedFields`. Patching the strategy itself would add another owner, and `OnDelete` would then survive a rollback.
     """
 
     async def migrate(args: pulumi.ResourceHookArgs) -> None:
@@ -51,7 +51,7 @@ def _give_strategy_to(manager: str, namespace: str, kubeconfig: str, context: st
     entries = live["metadata"].get("managedFields", [])
     for entry in entries:
         entry["fieldsV1"].get("f:spec", {}).pop("f:updateStrategy", None)
-    # The provider creates an object under another name, so the manager has no entry until its first update.
+    # The provider creates objects with a different field manager, so `manager` has no entry until the first update.
     identity = {"manager": manager, "operation": "Apply"}
     own_entry = next((entry for entry in entries if identity.items() <= entry.items()), None)
     if own_entry is None:

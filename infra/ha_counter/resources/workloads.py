@@ -1,4 +1,4 @@
-"""Parts that workloads share besides their pods' template: volume claims, updates, evictions and ports."""
+"""Parts that workloads share besides the pod template: volume claims, updates, evictions and ports."""
 
 from collections.abc import Mapping
 
@@ -11,32 +11,35 @@ from pulumi_kubernetes.policy import v1 as policy
 from ha_counter.names import Workload
 from ha_counter.resources.shared import SharedArgs
 
-# Annotations of a Service or a claim that is made before its pods. Without them, Pulumi would wait for a pod, and give
-# up after ten minutes. Building the images may take longer.
+# Annotations for a Service or claim that is created before its pods. Without them, Pulumi would wait for a pod and time
+# out after ten minutes, but building the images may take longer.
 SKIP_AWAIT = {"pulumi.com/skipAwait": "true"}
 
-# The status is that of the workload's newest revision, and all its pods are new and ready. The provider's parser
-# rejects a second `&&` without the parentheses, and only when the object is applied.
+# A JSONPath condition: the status describes the workload's current generation, and all pods are updated and ready. The
+# parentheses are required. Without them, the provider's parser rejects a second `&&`, and it does so only when the
+# object is applied.
 _IS_ROLLED_OUT = (
     "(@.observedGeneration == $.metadata.generation && @.updatedReplicas == $.spec.replicas)"
     " && (@.replicas == $.spec.replicas && @.readyReplicas == $.spec.replicas)"
 )
 
-# Annotations of a workload. Pulumi's own wait may accept the status of the previous revision.
+# Annotations that make Pulumi wait for a workload's rollout. Its default wait may accept the previous revision's
+# status.
 AWAIT_ROLLOUT = {"pulumi.com/waitFor": f"jsonpath={{[?{_IS_ROLLED_OUT}]}}"}
 
-# The same for a workload whose replicas Pulumi leaves alone. If a person has set them to 0, its status has no numbers.
+# The variant for a workload whose replica count Pulumi ignores. It also accepts a workload that was manually scaled to
+# 0, whose status lacks the counts.
 AWAIT_ROLLOUT_UNLESS_STOPPED = {"pulumi.com/waitFor": f"jsonpath={{[?{_IS_ROLLED_OUT} || $.spec.replicas == 0]}}"}
 
-# How a workload with a single pod is updated: Kubernetes starts the new pod as soon as it has asked the old one to
-# stop. With `Recreate`, it would first wait until the old pod is gone, and a pod on a lost node never goes.
+# The update strategy for a workload with a single pod. Kubernetes starts the new pod as soon as the old one is
+# terminating. With `Recreate`, it would wait until the old pod is gone, which never happens on a lost node.
 SINGLE_POD_UPDATE = apps.DeploymentStrategyArgs(
     type="RollingUpdate", rolling_update=apps.RollingUpdateDeploymentArgs(max_surge=0, max_unavailable=1)
 )
 
 
 def volume_claim(storage: pulumi.Input[str], storage_class: pulumi.Input[str]) -> core.PersistentVolumeClaimArgs:
-    """Return the claim of each pod of a StatefulSet, which is named `data`. An empty class is the cluster's default."""
+    """Return a StatefulSet's volume claim template `data`. An empty `storage_class` means the cluster's default."""
 
     def spec(size: str, class_name: str) -> core.PersistentVolumeClaimSpecArgs:
         return core.PersistentVolumeClaimSpecArgs(
@@ -46,11 +49,12 @@ def volume_claim(storage: pulumi.Input[str], storage_class: pulumi.Input[str]) -
         )
 
     return core.PersistentVolumeClaimArgs(
-        # The API server adds these two where they are missing, and server-side apply then sees a change.
+        # The API server adds these two fields if they are missing, and server-side apply would then see a change.
         api_version="v1",
         kind="PersistentVolumeClaim",
         metadata=ObjectMetaArgs(name="data"),
-        # The whole spec is computed, because an Output of None would be sent as null, and not be left out.
+        # The whole spec is one Output, because a field whose Output resolves to None would be sent as null instead of
+        # being omitted.
         spec=pulumi.Output.all(storage, storage_class).apply(lambda both: spec(*both)),
     )
 
@@ -58,11 +62,11 @@ def volume_claim(storage: pulumi.Input[str], storage_class: pulumi.Input[str]) -
 def rollout_timeouts(pods: int = 1, *, max_stop_seconds: int = 0) -> pulumi.CustomTimeouts:
     """Return how long Pulumi waits for an update, which replaces the pods one by one.
 
-    The first deployment has ten minutes, Pulumi's default, because images take long over a slow line.
+    The first deployment keeps Pulumi's default of ten minutes, because pulling images is slow on a poor connection.
 
     Args:
         pods: The number of pods.
-        max_stop_seconds: Seconds that one of them may need to stop, if it hangs.
+        max_stop_seconds: Seconds that one pod may need to stop if it hangs.
     """
     return pulumi.CustomTimeouts(update=f"{max(180, 45 * pods) + max_stop_seconds}s")
 
@@ -82,5 +86,5 @@ def make_disruption_budget(
 
 
 def service_ports(**ports: int) -> list[core.ServicePortArgs]:
-    """Return ports with the numbers and names of the container's ports."""
+    """Return Service ports with the same names and numbers as the container's ports."""
     return [core.ServicePortArgs(name=name, port=port, target_port=name) for name, port in ports.items()]

@@ -2,7 +2,7 @@ name: EKS Auto Mode
 sources:
   - https://docs.aws.amazon.com/eks/latest/userguide/create-storage-class.html
   - https://github.com/bottlerocket-os/bottlerocket/issues/4022 # kubelets can't mount NFS
-nodes: [] # they come with the first pods
+nodes: [] # nodes are created when the first pods need them
 mountsNfs: false
 drivers: [ebs.csi.eks.amazonaws.com]
 classes: {gp2: kubernetes.io/aws-ebs}

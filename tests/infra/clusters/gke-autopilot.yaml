@@ -3,7 +3,7 @@ sources:
   - https://cloud.google.com/kubernetes-engine/docs/concepts/autopilot-security # the capabilities
   - https://cloud.google.com/kubernetes-engine/docs/concepts/persistent-volumes
   - https://github.com/replicatedhq/kots/pull/3434 # the CPU request of pods with an anti-affinity
-nodes: [] # they come with the first pods
+nodes: [] # nodes are created when the first pods need them
 mountsNfs: true
 drivers: [pd.csi.storage.gke.io]
 classes: {standard: kubernetes.io/gce-pd, standard-rwo: pd.csi.storage.gke.io}
