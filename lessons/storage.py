@@ -19,7 +19,7 @@ PORT_FILE = Path(".run/first-port")
 def _connect() -> grpc.Channel:
     """Return a channel to any member that answers."""
     if not PORT_FILE.exists():
-        sys.exit("the lessons need etcd: type `make run` in another terminal first")
+        sys.exit("the lessons need etcd: run `make run` in another terminal first")
     first = int(PORT_FILE.read_text(encoding="utf-8"))
     members = ",".join(f"{LOCALHOST}:{first + 3 * number}" for number in range(3))
     return grpc.insecure_channel(f"ipv4:{members}", [("grpc.enable_http_proxy", 0)])

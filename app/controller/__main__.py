@@ -1,4 +1,4 @@
-"""Decide how the members of etcd start, and replace those that are lost: `python -m controller`."""
+"""Decide how etcd members start, and replace lost members: `python -m controller`."""
 
 import os
 import sys

@@ -33,7 +33,9 @@ class MemberResource:
             raise falcon.HTTPBadRequest(description=str(error)) from None
         order = self._waiting_members.wait_for_order(report)
         if order is None:
-            raise falcon.HTTPServiceUnavailable(description="Nothing is decided yet. Ask again.", retry_after=1)
+            raise falcon.HTTPServiceUnavailable(
+                description="The controller has not decided yet. Retry the request.", retry_after=1
+            )
         response.data = messages.encode_order(order)
 
 

@@ -30,8 +30,8 @@ from service.epochs import REVISION_BUMP
 # may take minutes. The controller can't distinguish that from a failure, so this message suggests no command that would
 # discard the backed-up data.
 _NO_BACKUP = (
-    "backup does not answer, or is still loading its data: `ha-counter snapshots` says which. "
-    "If it can't be repaired, see docs/recovery.md#the-next-epoch-waits"
+    "the backup service does not answer, or is still loading its data. Run `ha-counter snapshots` to find out which. "
+    "If the service can't be repaired, see docs/recovery.md#the-next-epoch-waits"
 )
 
 _RESTORE_EMPTY = "run `ha-counter restore --empty --count continue`"
@@ -173,7 +173,9 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
             situation, late_seeds, f"restarting {pod_names(late_seeds)}, which did not begin epoch {record.epoch}"
         )
     if facts.bucket.is_awaited:
-        return Decision(Rule.COME_BACK, "the members wait while backup looks for newer data in its bucket", record)
+        return Decision(
+            Rule.COME_BACK, "the members wait while the backup service checks the bucket for newer data", record
+        )
     if situation.is_held_by_other_history:
         return Decision(Rule.RESTORE, _other_history_message(situation), record, is_urgent=True)
     if not situation.is_quorum_lost:
@@ -190,7 +192,7 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
             )
         ]
         if with_unknown_revision:
-            message = "looking for the newest data, with which the next epoch will begin"
+            message = "looking for the newest data, from which the next epoch will begin"
             return _restart_pods(
                 situation, [member for member in with_unknown_revision if not members[member].is_waiting], message
             )
@@ -201,7 +203,7 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
     if situation.request is not None and situation.wish is Wish.MEMBER:
         candidates &= {situation.request.member}
     if not candidates:
-        return _wait_for_manual_request(situation, "no member that may begin it has a pod")
+        return _wait_for_manual_request(situation, "no member that could begin the epoch has a pod")
     seed = max(candidates, key=lambda member: (_newest_data(members[member]), -member))
     source = _choose_source(situation, _newest_data(members[seed]))
     if reason := _blocking_reason(situation, source):
@@ -236,7 +238,11 @@ def _start_members(situation: _Situation) -> Decision:
         elif member in situation.members_to_reset:
             actions.append(DeletePod(member, member_facts.pod_uid))  # the new pod will ask the controller for an order
     is_reset = (situation.is_reset_requested and not situation.lacks_source) or situation.members_to_reset
-    sentences = ["members put their data aside" if is_reset else "members start with their data, to be a quorum again"]
+    sentences = [
+        "members are setting their data aside"
+        if is_reset
+        else "members are starting with their existing data to regain a quorum"
+    ]
     if situation.request is not None and situation.lacks_source:
         sentences.append(missing_source_message(situation.request, situation.facts.bucket))
     seeds = {
@@ -246,12 +252,12 @@ def _start_members(situation: _Situation) -> Decision:
     }
     if seeds:
         sentences.append(
-            f"{pod_names(seeds)} prepares epoch {situation.record.epoch}, which takes minutes if the database is large"
+            f"{pod_names(seeds)} is preparing epoch {situation.record.epoch}, which takes minutes for a large database"
         )
     if not_answering := situation.not_answering - seeds - situation.facts.expired:
         sentences.append(no_answer_message(not_answering, situation.facts.expected_back))
     if situation.without_data:
-        sentences.append(f"the data of {pod_names(situation.without_data)} are gone")
+        sentences.append(f"no data of the current epoch on {pod_names(situation.without_data)}")
     rule = Rule.ON_PURPOSE if situation.is_reset_requested else Rule.COME_BACK
     return Decision(rule, "; ".join(sentences), situation.record, orders, (), tuple(actions))
 
@@ -315,10 +321,10 @@ def _blocking_reason(situation: _Situation, source: _EpochSource) -> str:
         return _NO_BACKUP
     if backup.bucket.may_have_count:
         if not backup.bucket.problem:
-            return "the bucket may have a count, and backup is reading it"
+            return "the bucket may have a count, and the backup service is reading it"
         return (
-            f"the bucket may have a count: {backup.bucket.problem.rstrip('.')}. The count continues as soon as backup "
-            f"can read it. Only to give up the bucket's count, {_RESTORE_EMPTY}"
+            f"the bucket may have a count: {backup.bucket.problem.rstrip('.')}. Counting resumes as soon as the "
+            f"backup service can read the bucket. Only if you accept losing the bucket's count, {_RESTORE_EMPTY}"
         )
     # Members that were removed from etcd's member list may still have a volume, although they have no pod.
     if not_answering := situation.not_answering | (
@@ -329,8 +335,8 @@ def _blocking_reason(situation: _Situation, source: _EpochSource) -> str:
     if backup.is_empty:
         return ""
     return (
-        "backup can use none of its files. If you have an export, run `ha-counter restore --file FILE --count "
-        f"continue`. Only to go on without one, {_RESTORE_EMPTY}"
+        "the backup service has no usable snapshot. If you have an export, run `ha-counter restore --file FILE --count "
+        f"continue`. Only if you have no export and accept losing the backed-up data, {_RESTORE_EMPTY}"
     )
 
 
@@ -338,7 +344,7 @@ def _unless_expected_back(members: Set[int], situation: _Situation, advice: str)
     """Return advice on how to continue without these members, or "" if one of them will probably be back soon."""
     if members & situation.facts.expected_back:
         return ""
-    return f". Bring back what is missing. Only to give up these data, {advice}"
+    return f". Bring the missing members back. Only if you accept losing their data, {advice}"
 
 
 def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: str) -> Decision:
@@ -375,10 +381,10 @@ def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: 
         seed_pod_uid=facts.members[seed].pod_uid,
         min_etcd_version=(),
     )
-    source_name = {OWN_DATA: "its own data", ASIDE_DATA: "the data that it had put aside"}.get(source.name, source.name)
+    source_name = {OWN_DATA: "its own data", ASIDE_DATA: "the data that it had set aside"}.get(source.name, source.name)
     content = (
-        f"{source_name}, revision {source.data.revision} of epoch {source.data.epoch}" if source_name else "nothing"
+        f"{source_name}, revision {source.data.revision} of epoch {source.data.epoch}" if source_name else "no data"
     )
     if order.merge:
-        content += ", and with the larger totals of the bucket"
+        content += ", merged with the bucket's totals where those are larger"
     return Decision(Rule.RESTORE, f"epoch {epoch} begins at etcd-{seed} with {content}", new_record, {seed: order})

@@ -111,11 +111,13 @@ class Controller:
 
     def _act(self, decision: Decision) -> None:
         for action in decision.actions:
-            _log.info("asking Kubernetes for %s", action)
+            _log.info("sending an action to Kubernetes: %s", action)
             try:
                 self._kubernetes.act(action)
             except UnavailableError as error:
-                _log.warning("can't do %s, trying again: %s", action, error)  # the next pass retries the action
+                _log.warning(
+                    "Kubernetes action %s failed and will be retried: %s", action, error
+                )  # the next pass retries the action
 
     def _set_status(self, row: str, message: str, *, is_urgent: bool) -> None:
         message = add_flags(message, {"--namespace": self._kubernetes.namespace})

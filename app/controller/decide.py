@@ -50,7 +50,7 @@ def _hold_back_older_etcd(decision: Decision, facts: Facts) -> Decision:
         return decision
     message = (
         f"can't start {pod_names(too_old)}: the data need etcd {versions.format_version(min_version)} or later. "
-        "Run `pulumi up` from a release that has it"
+        "Run `pulumi up` from a release that includes this etcd version"
     )
     orders = {member: order for member, order in decision.orders.items() if member not in too_old}
     return replace(decision, message=f"{message}; {decision.message}", orders=orders, is_urgent=True)
@@ -127,7 +127,7 @@ def _set_copies_aside(record: Record, members: Mapping[int, MemberFacts]) -> Dec
     # The new pods will ask the controller for orders.
     actions = tuple(DeletePod(member, members[member].pod_uid) for member in members if member not in orders)
     message = (
-        f"volumes were restored from copies, which may lack increments: putting aside the data of {pod_names(members)}"
+        f"volumes were restored from copies, which may lack increments: setting aside the data of {pod_names(members)}"
     )
     return Decision(Rule.RESTORE, message, record, orders, actions=actions)
 

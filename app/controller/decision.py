@@ -124,7 +124,7 @@ def must_merge(request: ManualRequest | None, bucket: BucketFacts) -> bool:
 
 
 def unreadable_history_message(bucket: BucketFacts) -> str:
-    return f"the bucket's history can't be read: {bucket.problem.rstrip('.') or 'backup does not answer'}"
+    return f"the bucket's history can't be read: {bucket.problem.rstrip('.') or 'the backup service does not answer'}"
 
 
 def missing_source_message(request: ManualRequest, bucket: BucketFacts) -> str:
@@ -137,6 +137,6 @@ def missing_source_message(request: ManualRequest, bucket: BucketFacts) -> str:
             f"`{WITHDRAW_COMMAND}`"
         )
     return (
-        f"can't restore {request.snapshot}: backup does not answer, or has no such snapshot. Only if "
-        "`ha-counter snapshots` does not list it, run `ha-counter restore NAME` with another one"
+        f"can't restore {request.snapshot}: the backup service does not answer, or has no such snapshot. Only if "
+        "`ha-counter snapshots` does not list the snapshot, run `ha-counter restore NAME` with another snapshot"
     )

@@ -50,7 +50,7 @@ class KubernetesApi:
         try:
             config.load_incluster_config()
         except config.ConfigException as error:
-            raise UnavailableError(f"the pod has no account for Kubernetes: {error}") from error
+            raise UnavailableError(f"the pod has no Kubernetes service account: {error}") from error
         self.namespace = namespace
         # By default, the client retries a failed call, which can then take up to four times the timeout.
         configuration = client.Configuration.get_default_copy()
@@ -90,7 +90,7 @@ class KubernetesApi:
         settings = self._read_required(self._core.read_namespaced_config_map, _CONFIG_NAME).data or {}
         if not settings.get("members", "").isdigit():
             raise UnavailableError(
-                f"the ConfigMap {_CONFIG_NAME} does not say how many members there are: {settings}. "
+                f"the ConfigMap {_CONFIG_NAME} has no valid member count: {settings}. "
                 "Run `pulumi up --refresh` to repair it"
             )
         members_wanted = int(settings["members"])

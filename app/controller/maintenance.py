@@ -47,7 +47,7 @@ class Maintenance:
             for member_id in sorted(unlisted_ids) if unlisted_ids != {0} else ():
                 client.disarm("CORRUPT", member_id)
         except EtcdError as error:
-            _log.warning("can't set up users or clear alarms at %s, trying again: %s", member_name(leader), error)
+            _log.warning("can't set up users or clear alarms on %s, will retry: %s", member_name(leader), error)
         if quorum.no_space and time.monotonic() - self._last_free_space_run > _FREE_SPACE_INTERVAL:
             self._thread = threading.Thread(target=self._free_space, args=(quorum, facts), name="room", daemon=True)
             self._thread.start()
@@ -72,5 +72,5 @@ class Maintenance:
                 for member_id in quorum.no_space:
                     client.disarm("NOSPACE", member_id)
         except EtcdError as error:
-            _log.warning("can't free space in etcd's database, trying again: %s", error)
+            _log.warning("can't free space in etcd's database, will retry: %s", error)
         self._last_free_space_run = time.monotonic()

@@ -78,7 +78,7 @@ class Members:
         If the lists already differ, the change is skipped. Otherwise, two controllers could make one change each, and
         the record would contain neither. That record could suggest that the quorum is lost while it still exists.
         """
-        _log.info("asking etcd for %s", change)
+        _log.info("requesting an etcd membership change: %s", change)
         leader = facts.leader
         if leader is None or facts.quorum is None:
             return True
@@ -106,10 +106,10 @@ class Members:
                 case Downgrade():
                     client.begin_downgrade(versions.format_version(PREVIOUS_ETCD))
         except EtcdRefusedError as error:
-            _log.debug("etcd refuses %s: %s", change, error)
+            _log.debug("etcd rejected %s: %s", change, error)
             return False
         except EtcdUnavailableError as error:
-            _log.debug("etcd may not have made %s: %s", change, error)
+            _log.debug("etcd may not have applied %s: %s", change, error)
             return not any(refusal in str(error) for refusal in _REFUSALS)
         return True
 

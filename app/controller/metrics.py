@@ -8,9 +8,9 @@ from controller.decision import Decision, Rule
 from controller.facts import Facts
 
 _SIZE_DESCRIPTIONS = {
-    "file": "Size of the file of a member's database.",
-    "in_use": "Bytes in use of the file of a member's database.",
-    "quota": "Size of the file beyond which a member accepts no writes.",
+    "file": "Size of a member's database file.",
+    "in_use": "Bytes in use in a member's database file.",
+    "quota": "Database file size above which a member rejects writes.",
 }
 
 
@@ -19,12 +19,12 @@ class Metrics:
 
     def __init__(self) -> None:
         self.registry = CollectorRegistry()
-        self._epoch = self._gauge("epoch", "Epoch of etcd's cluster; 0: none yet.")
-        self._wanted = self._gauge("members_wanted", "Members that are configured.")
-        self._voting = self._gauge("members_voting", "Healthy members that vote.")
-        self._quorum = self._gauge("has_quorum", "Whether a quorum of etcd's members answers.")
+        self._epoch = self._gauge("epoch", "Epoch of the etcd cluster, or 0 if no epoch has begun yet.")
+        self._wanted = self._gauge("members_wanted", "Number of configured members.")
+        self._voting = self._gauge("members_voting", "Number of healthy voting members.")
+        self._quorum = self._gauge("has_quorum", "Whether etcd has a reachable quorum.")
         self._well = self._gauge("all_well", "Whether all members are healthy, and nothing has to be done.")
-        self._alarms = self._gauge("etcd_alarms", "Active alarms of etcd: CORRUPT, NOSPACE.", "alarm")
+        self._alarms = self._gauge("etcd_alarms", "Number of active etcd alarms, by type: CORRUPT or NOSPACE.", "alarm")
         self._sizes = {
             name: self._gauge(f"etcd_database_{name}_bytes", description, "member")
             for name, description in _SIZE_DESCRIPTIONS.items()
@@ -35,10 +35,13 @@ class Metrics:
             "member",
         )
         self._decisions = Counter(
-            "controller_decisions", "Passes of the controller, by deciding rule.", ["row"], registry=self.registry
+            "controller_decisions", "Controller passes, by the rule that decided.", ["row"], registry=self.registry
         )
         self._failures = Counter(
-            "controller_etcd_ends", "Failures of members' etcds, by reason.", ["reason"], registry=self.registry
+            "controller_etcd_ends",
+            "Failures of the members' etcd containers, by reason.",
+            ["reason"],
+            registry=self.registry,
         )
         self._counted_failures: dict[int, tuple[str, str]] = {}
         # The quorum gauge starts as NaN, because 0 would claim that there is no quorum before the controller has

@@ -169,16 +169,16 @@ def _problems(record: Record, facts: Facts, quorum: QuorumFacts) -> Iterator[str
     if quorum.no_space:
         yield (
             "etcd's database is full (alarm NOSPACE), so nothing can be counted. The controller compacts and "
-            "defragments it. If that is not enough, delete keys that are not the counter's: "
+            "defragments it. If that is not enough, delete keys that don't belong to the counter: "
             "`kubectl exec etcd-0 -- etcdctl del --prefix ...`"
         )
     if quorum.corrupt == {0}:
         yield (
-            "members' data differ (alarm CORRUPT), and no majority shows whose are wrong: bring back missing "
-            "members, or, if none is missing, run `ha-counter restore latest`"
+            "the members' data differs (alarm CORRUPT), and there is no majority to identify the corrupt member. "
+            "Bring back any missing members. If no member is missing, run `ha-counter restore latest`"
         )
     elif quorum.corrupt:
-        yield "a member's data differ from the others' (alarm CORRUPT), so the controller replaces the member"
+        yield "a member's data differs from the majority's (alarm CORRUPT), so the controller is replacing that member"
     healthy = {listed.member for listed in quorum.listed_members if listed.is_healthy and listed.is_voter}
     if missing_or_unhealthy := set(range(facts.kubernetes.members_wanted)) - healthy:
         yield f"waiting for missing or unhealthy members: {pod_names(missing_or_unhealthy)}"

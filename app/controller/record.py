@@ -146,7 +146,7 @@ def _parse_request(content: dict[str, Any]) -> ManualRequest:
     wish = Wish(content["wish"])
     request = ManualRequest(**{"back": wish in (Wish.SNAPSHOT, Wish.EMPTY), **content, "wish": wish})
     if not (isinstance(request.id, str) and request.id):
-        raise ValueError(f"its id is {request.id!r}, but must be a text that no request had before")
+        raise ValueError(f"its id is {request.id!r}, but must be a non-empty string that no earlier request used")
     if not isinstance(request.back, bool):
         raise ValueError(f"back is {request.back!r}, but must be true or false")
     if not isinstance(request.snapshot, str) or (wish is Wish.SNAPSHOT and not request.snapshot):

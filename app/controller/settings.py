@@ -10,5 +10,5 @@ from service.environment import parse_nonblank, parse_url, variable
 class Settings(program.ServerSettings):
     namespace: str = variable("MY_POD_NAMESPACE", parse_nonblank, "the namespace of this pod, and of the members")
     backup_url: str = variable(
-        "BACKUP_URL", parse_url, "where backup answers, like https://etcd-backup:8080 (no backup if not set)", ""
+        "BACKUP_URL", parse_url, "the backup service's URL, like https://etcd-backup:8080 (no backups if not set)", ""
     )

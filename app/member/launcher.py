@@ -109,7 +109,7 @@ class Launcher:
                 self.log(f"etcd is not started yet: {why}")
             case SetAside():
                 self._data_dir.set_aside()
-                self.log("moved the data to data.old, because this member will get other data")
+                self.log("moved the data to data.old, because this member's data will be replaced")
             case Start():
                 # Don't start etcd on a full volume, where it would fail.
                 if not self._data_dir.ensure_free_space():
@@ -121,7 +121,7 @@ class Launcher:
                 self.log(f"joining the members {members} of epoch {epoch}")
                 return command.for_member(self._member, existing_cluster=members)
             case Begin(epoch=epoch, source=source):
-                self.log(f"beginning epoch {epoch} with {source or 'nothing'}")
+                self.log(f"beginning epoch {epoch} with {source or 'no data'}")
                 seeding.begin_epoch(self._member, self._data_dir, order)
                 return command.for_member(self._member)
         return []

@@ -45,7 +45,7 @@ def wait_for_permission(member: MemberSettings) -> str:
     while time.monotonic() - started_at < MAX_DELAY:
         try:
             if json.loads(web.call(url, CONTROLLER_TIMEOUT, member.identity, b""))["may_stop"]:
-                return "the controller agrees"
+                return "the controller allows the stop"
             last_answer_at = time.monotonic()
         except web.WebError as error:
             if time.monotonic() - last_answer_at > CONTROLLER_TIMEOUT:
@@ -57,7 +57,7 @@ def wait_for_permission(member: MemberSettings) -> str:
 def request_snapshot(member: MemberSettings) -> str:
     """Request a snapshot, which the backup service takes only if this member is the leader. Returns a log message."""
     if not member.backup_url:
-        return "no snapshot, there is no backup"
+        return "no snapshot: no backup service is configured"
     url = f"{member.backup_url}/snapshots?reason=stop&leader={member.name}"
     try:
         snapshot = json.loads(web.call(url, _SNAPSHOT_TIMEOUT - 1, member.identity, b""))

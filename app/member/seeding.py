@@ -34,7 +34,9 @@ def begin_epoch(member: MemberSettings, data_dir: DataDir, order: Begin) -> None
     journal = data_dir.sibling("journal")
     if order.source and own_data_dir is None:
         if not member.backup_url:
-            raise DataOperationError(f"can't get {order.source}: there is no backup (BACKUP_URL is not set)")
+            raise DataOperationError(
+                f"can't download {order.source}: there is no backup service (BACKUP_URL is not set)"
+            )
         web.download(f"{member.backup_url}/files/{order.source}", database, _DOWNLOAD_TIMEOUT, member.identity)
         if not order.back:  # a rollback skips the journal, which has the increments after the snapshot
             web.download(f"{member.backup_url}/journals/{order.source}", journal, _DOWNLOAD_TIMEOUT, member.identity)

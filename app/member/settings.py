@@ -30,7 +30,7 @@ class MemberSettings:
         "CONTROLLER_URL", parse_url, "the controller's URL, like https://etcd-controller:8080"
     )
     backup_url: str = variable(
-        "BACKUP_URL", parse_url, "backup's URL, like https://etcd-backup:8080 (no backup if not set)", ""
+        "BACKUP_URL", parse_url, "the backup service's URL, like https://etcd-backup:8080 (no backups if not set)", ""
     )
     identity: Identity | None = variable(*TLS_DIR_VARIABLE)
 

@@ -148,7 +148,7 @@ class StandaloneEtcd:
         except (OSError, HTTPException) as error:
             raise DataOperationError(f"etcd does not answer {method}: {error!r}") from error
         if response.status != 200:
-            raise DataOperationError(f"etcd refuses {method}: {body[:200].decode(errors='replace')}")
+            raise DataOperationError(f"etcd rejected {method}: {body[:200].decode(errors='replace')}")
         return json.loads(body)
 
 
@@ -241,7 +241,7 @@ def _failure_text(program: str, exit_code: int, output: str) -> str:
     lines = output.splitlines() or ["no output"]
     reason = next((line for line in lines if line.startswith("panic: ")), lines[-1])
     logged_error = re.search(r'"error":"((?:\\.|[^"])*)"', reason)
-    return f"{program} fails with {exit_code}: {logged_error[1] if logged_error else reason}"
+    return f"{program} exited with {exit_code}: {logged_error[1] if logged_error else reason}"
 
 
 @contextmanager

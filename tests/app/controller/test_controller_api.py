@@ -8,7 +8,7 @@ from member.messages import DataVersion, Report, Start, encode_report, parse_ord
 REPORT = Report(1, "pod-1", DataVersion(3))
 
 
-@pytest.mark.parametrize(("order", "status", "text"), [(Start(), 200, ""), (None, 503, "Ask again")])
+@pytest.mark.parametrize(("order", "status", "text"), [(Start(), 200, ""), (None, 503, "Retry the request")])
 def test_report_gets_order_or_503(monkeypatch, order, status, text):
     monkeypatch.setattr(WaitingMembers, "wait_for_order", lambda _, report: order if report == REPORT else None)
     result = TestClient(create_app(WaitingMembers())).simulate_post("/members/1", body=encode_report(REPORT))

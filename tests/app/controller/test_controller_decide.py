@@ -267,13 +267,13 @@ def test_members_start_while_a_quorum_is_possible():
     decision = decide_on({0: waiting(0, DataVersion(4)), 1: waiting(1)})
     assert (decision.rule, decision.orders) == ("come_back", {0: Start()})
     assert "no answer from etcd-2" in decision.message
-    assert "the data of etcd-1 are gone" in decision.message
+    assert "no data of the current epoch on etcd-1" in decision.message
 
 
 def test_member_preparing_an_epoch_is_not_reported_missing():
     new_record = replace(RECORD, epoch=5, voters=frozenset({0}), seed_pod_uid="a")
     message = decide_on({1: waiting(1), 2: waiting(2)}, new_record).message
-    assert "etcd-0 prepares epoch 5" in message
+    assert "etcd-0 is preparing epoch 5" in message
     assert "no answer" not in message
 
 
@@ -299,7 +299,7 @@ def test_next_epoch_waits_for_backup():
     without_data = {0: waiting(0, DataVersion(4, 96)), 1: waiting(1), 2: waiting(2)}
     decision = decide_on(without_data, backup=None)
     assert (decision.has_effects, decision.is_urgent) == (False, True)
-    assert "backup does not answer" in decision.message
+    assert "the backup service does not answer" in decision.message
 
 
 def test_seed_without_data_is_restarted_before_another_begins():
@@ -329,7 +329,7 @@ def test_empty_epoch_waits_for_the_bucket():
     decision = decide_on(without_data, Record(), backup=backup)
     assert (decision.has_effects, decision.is_urgent) == (False, True)
     assert "the bucket may have a count: the keys are refused. " in decision.message
-    assert "Only to give up the bucket's count, run `ha-counter restore --empty" in decision.message
+    assert "Only if you accept losing the bucket's count, run `ha-counter restore --empty" in decision.message
     assert decide_on(without_data, record_with(Wish.EMPTY), backup=backup).orders == {0: Begin(5, "token", "", 0, 0)}
 
 
@@ -476,7 +476,7 @@ def test_restore_resets_members_and_lasts_until_epoch_answers():
 def test_missing_snapshot_does_not_stop_a_running_cluster():
     decision = decide_on(RUNNING, record_with(Wish.SNAPSHOT, snapshot="other"), quorum=QUORUM)
     assert not decision.has_effects
-    assert "can't restore other: backup does not answer, or has no such snapshot" in decision.message
+    assert "can't restore other: the backup service does not answer, or has no such snapshot" in decision.message
 
 
 @pytest.mark.parametrize("quorum", [QUORUM, None], ids=["with a quorum", "during an election"])

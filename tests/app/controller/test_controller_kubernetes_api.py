@@ -206,7 +206,7 @@ def test_failed_read_raises_instead_of_reporting_nothing(api, server, name, erro
 
 def test_config_without_member_count_is_named_in_error(api, server):
     server.objects["etcd-config"].data = None
-    with pytest.raises(UnavailableError, match="etcd-config does not say how many"):
+    with pytest.raises(UnavailableError, match="etcd-config has no valid member count"):
         api.observe(3)
 
 

@@ -17,7 +17,7 @@ STOP_REQUEST = "POST /members/12/stop?pod=a"
 
 def test_only_leader_gets_snapshot_before_it_stops(server):
     member = parse_environment(MemberSettings, MEMBER)
-    assert request_snapshot(member) == "no snapshot, there is no backup"
+    assert request_snapshot(member) == "no snapshot: no backup service is configured"
     member = replace(member, backup_url=server.url)
     server.answers[SNAPSHOT_REQUEST] = [
         Answer(b'{"name": "snapshot-1", "count": 12}', 201),
@@ -30,7 +30,7 @@ def test_only_leader_gets_snapshot_before_it_stops(server):
 def test_member_serves_until_it_may_stop(server):
     member = replace(parse_environment(MemberSettings, MEMBER), controller_url=server.url)
     server.answers[STOP_REQUEST] = [json_answer({"may_stop": False}), json_answer({"may_stop": True})]
-    assert wait_for_permission(member) == "the controller agrees"
+    assert wait_for_permission(member) == "the controller allows the stop"
     assert server.requests == [STOP_REQUEST] * 2
 
 

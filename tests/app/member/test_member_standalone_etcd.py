@@ -31,7 +31,7 @@ def test_large_revision_is_split_into_several_transactions(server, monkeypatch, 
         (
             "echo 'panic: page 3 is wrong\n\nmain.go:7' >&2; exit 2",
             BadDataError,
-            "fails with 2: panic: page 3 is wrong",
+            "exited with 2: panic: page 3 is wrong",
         ),
         ("kill -9 $$", DataOperationError, "killed by signal 9"),
     ],
@@ -53,7 +53,7 @@ def test_data_are_damaged_only_if_etcdutl_says_so(install, tmp_path, script, err
             r'{"level":"fatal","ts":"7","error":"version \"3.7.0\" is not supported","at":"x"}',
             "3.7.0.* is not supported$",
         ),
-        ("panic: page 3 is wrong", "fails with 1: panic: page 3 is wrong$"),
+        ("panic: page 3 is wrong", "exited with 1: panic: page 3 is wrong$"),
     ],
 )
 def test_error_says_why_etcd_does_not_start(install, tmp_path, output, reason):
