@@ -8,10 +8,10 @@ runtime:
 template:
   description: A highly available counter on your Kubernetes cluster
   quickstart: |
-    But first install ha-counter, where URL is that of its repository:
+    But first install ha-counter. Replace URL with the URL of its repository:
       .venv/bin/pip install git+URL
   config:
     context:
-      description: The kubeconfig's context to deploy to
+      description: The kubeconfig context to deploy to
     registry:
-      description: Where images are pushed to and pulled from, like docker.io/NAME
+      description: The registry that images are pushed to and pulled from, like docker.io/NAME

@@ -131,7 +131,7 @@ class HaCounter(pulumi.ComponentResource):
             _stacks_with_counter.add(stack)
         if self.get_provider("kubernetes:core/v1:Pod") and not (args.get("kubeconfig") or args.get("context")):
             raise pulumi.RunError(
-                "HaCounter makes its own Kubernetes providers, and would deploy to kubectl's current context instead "
+                "HaCounter creates its own Kubernetes providers, and would deploy to kubectl's current context instead "
                 "of your provider's cluster. Pass `kubeconfig` or `context`. If the stack is deployed, pass the "
                 "context in which it runs"
             )

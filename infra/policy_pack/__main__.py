@@ -35,7 +35,7 @@ class Workload:
 
 
 def _image_by_digest(workload: Workload) -> Iterator[str]:
-    """An image is named by its digest, so that what was tested is what runs, and pods roll when it changes."""
+    """Images are pinned by digest, so that the tested image is the one that runs, and a change triggers a rollout."""
     for container in workload.pod["containers"]:
         if not _CONTENT_REFERENCE.search(container["image"]):
             yield f"container {container['name']}: image {container['image']} has no digest"
@@ -49,7 +49,7 @@ def _read_only_root(workload: Workload) -> Iterator[str]:
 
 
 def _requests_and_limits(workload: Workload) -> Iterator[str]:
-    """A container has requests and limits for CPU, memory and its node's disk."""
+    """A container has requests and limits for CPU, memory and ephemeral storage."""
     for container in workload.pod["containers"]:
         for kind in ("requests", "limits"):
             quantities = (container.get("resources") or {}).get(kind) or {}
@@ -66,7 +66,7 @@ def _probes(workload: Workload) -> Iterator[str]:
 
 
 def _no_account(workload: Workload) -> Iterator[str]:
-    """No pod has an account for Kubernetes' API, except the controller's."""
+    """Only the controller's pods mount a service account token."""
     if workload.pod.get("automountServiceAccountToken") is not False and workload.name != _CONTROLLER:
         yield "automountServiceAccountToken is not false"
 

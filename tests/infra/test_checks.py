@@ -55,7 +55,7 @@ def deploy(monkeypatch):
 def test_unsuitable_cluster_is_refused_before_settings_are_fixed(deploy, objects, settings, problem):
     registered = []
 
-    with pytest.raises(CommandError, match=f"(?s)can't take.*{problem}"):
+    with pytest.raises(CommandError, match=f"(?s)is not ready for the deployment.*{problem}"):
         deploy(cluster(*objects), settings, registrations=registered)
 
     assert [each.name for each in registered if each.type == STASH or each.type.startswith("kubernetes:")] == []
@@ -89,7 +89,7 @@ def test_cluster_that_cannot_be_asked_causes_a_warning(deploy, warnings, monkeyp
     monkeypatch.setattr(kube, "list", refuse)
 
     assert deploy(kube, {"etcdStorageClass": "standrad"}).outputs["nodeport"]
-    assert [each for each in warnings if "can't be asked" in each and "403 Forbidden" in each]
+    assert [each for each in warnings if "Could not query" in each and "403 Forbidden" in each]
 
 
 def deployed_by(stack):

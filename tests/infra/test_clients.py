@@ -43,14 +43,14 @@ def test_replica_reads_clients_as_people_type_them():
         ({"shop": {**SHOP, "tokens": [HASH, "s3cret"]}}, "clients.shop.tokens[1] is not a hash"),
         ({"shop": {**SHOP, "tokens": [{"sha256": "s3cret"}]}}, "clients.shop.tokens[0] is not a hash"),
         ({"shop": {**SHOP, "tokens": [HASH.removeprefix("sha256:")]}}, "clients.shop.tokens[0] is not a hash"),
-        ({"shop": {**SHOP, "tokens": [token_hash("")]}}, "clients.shop.tokens[0] is the hash of an empty text"),
-        ({"shop": {**SHOP, "tokens": [token_hash("\n")]}}, "clients.shop.tokens[0] is the hash of an empty text"),
+        ({"shop": {**SHOP, "tokens": [token_hash("")]}}, "clients.shop.tokens[0] is the hash of an empty string"),
+        ({"shop": {**SHOP, "tokens": [token_hash("\n")]}}, "clients.shop.tokens[0] is the hash of an empty string"),
         ({"shop": SHOP, "bar": SHOP}, "clients.bar.tokens[0] is also a token of shop"),
         ({"shop": {**SHOP, "s3cret": None}}, "clients.shop has an unknown key"),
-        ({"shop": {"tokens": [HASH]}}, "clients.shop may do nothing"),
+        ({"shop": {"tokens": [HASH]}}, "clients.shop has no permissions"),
         ({"shop": {**SHOP, "read": ["a", "*-2026"]}}, "clients.shop.read[1] is '*-2026'"),
         ({"shop": {**SHOP, "count": "orders, tickets"}}, "clients.shop.count[0] is 'orders, tickets'"),
-        ({"shop": {**SHOP, "count": [7]}}, "clients.shop.count[0] is not a text"),
+        ({"shop": {**SHOP, "count": [7]}}, "clients.shop.count[0] is not a string"),
     ],
 )
 def test_mistake_is_named_without_quoting_tokens(clients, problem):

@@ -109,7 +109,7 @@ def cluster(tmp_path):
 
 
 def test_nodes_of_several_architectures_are_rejected(cluster):
-    with pytest.raises(pulumi.RunError, match="set `platform` to linux/amd64 or linux/arm64, and pods run on those"):
+    with pytest.raises(pulumi.RunError, match="set `platform` to linux/amd64 or linux/arm64"):
         detect_platform(cluster("amd64", "arm64"))
 
 
@@ -128,7 +128,7 @@ def test_cluster_without_nodes_gets_amd64_images(cluster):
 
 def test_tolerated_nodes_affect_platform(cluster):
     settings = cluster("amd64", "arm64", taint="dedicated") | {"tolerations": "dedicated"}
-    with pytest.raises(pulumi.RunError, match="are of several architectures"):
+    with pytest.raises(pulumi.RunError, match="have several architectures"):
         detect_platform(settings)
 
 

@@ -55,7 +55,7 @@ def test_nodes_that_cannot_mount_nfs_are_reported(kube):
     assert check_cluster(dev(snapshotVolume="claim"), kube) == []
 
     kube.put(node("node4"))
-    assert check_cluster(dev(), kube) == [], "backup may already run on this node"
+    assert check_cluster(dev(), kube) == [], "the backup service may already run on this node"
 
 
 def test_k3s_nfs_warning_ends_once_deployed(kube):
@@ -69,7 +69,7 @@ def test_k3s_nfs_warning_ends_once_deployed(kube):
 
 def test_cluster_that_cannot_load_images_is_reported(kube):
     [problem] = problems(dev(imageDelivery="load", registry="", context="prod"), kube)
-    assert problem.startswith("images: imageDelivery is 'load', which knows kind, k3d, minikube")
+    assert problem.startswith("images: imageDelivery is 'load', which supports kind, k3d, minikube")
 
 
 @pytest.mark.parametrize("members", ["1", "5"])

@@ -25,7 +25,7 @@ def volumes(key, *values, kind="matchExpressions"):
 
 
 def test_fewer_than_three_nodes_cause_a_warning():
-    warning = "2 node(s): the loss of one can cost etcd its quorum; three survive it"
+    warning = "only 2 usable node(s): etcd needs three to keep its quorum if a node is lost"
     kube = cluster(*nodes_in("aa", labels={"pool": "db"}), node("other", taint="dedicated"))
 
     assert check_cluster(dev(), kube) == [warning]
@@ -42,7 +42,7 @@ def test_required_spread_needs_a_node_per_member():
 
     kube.put(node("node2", taint="node-role.kubernetes.io/control-plane"))
     [crowding] = check_cluster(config, kube)
-    assert crowding.startswith("nodes: 2 can't hold 3 members while spread is 'required'")
+    assert crowding.startswith("nodes: 2 usable node(s) can't hold 3 members while spread is 'required'")
     assert "quorum" in check_cluster(dev(), kube)[0]
 
     kube.put(node("node1", providerID="kind://docker/ha-counter/ha-counter-worker2"))

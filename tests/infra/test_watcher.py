@@ -85,7 +85,7 @@ def test_pod_without_image_or_volume_is_named(cluster, warnings_of_up, reason, m
 def test_crashed_pod_is_named(cluster, warnings_of_up):
     cluster.add("Pod", "etcd-0", status={"containerStatuses": [CRASHED]})
 
-    assert "etcd is not ready yet. etcd-0 has ended with OOMKilled (137)" in warnings_of_up()
+    assert "etcd is not ready yet. etcd-0 exited with OOMKilled (137)" in warnings_of_up()
 
 
 def test_brief_problem_is_no_warning(cluster, warnings_of_up, monkeypatch):

@@ -69,9 +69,9 @@ def inspect_cluster(all_settings: Settings) -> Inspection:
         inspection = _inspect_namespaces(cluster, settings)
     except CommandError as error:
         pulumi.log.warn(
-            f"Context {context!r} can't be asked whether another stack owns the namespace {namespace}, or others use "
-            f"it. So nothing is checked, and the namespace's labels stay as they are. A new one gets no Pod Security "
-            f"labels. ({error})"
+            f"Could not query context {context!r} to check whether another stack or application uses the namespace "
+            f"{namespace}. All checks are skipped. An existing namespace keeps its labels, and a new one gets no Pod "
+            f"Security labels. ({error})"
         )
         return Inspection({"": NOT_ASKED, "-nfs": NOT_ASKED}, problems_of_new_stack=permission_problems)
     try:
@@ -80,7 +80,7 @@ def inspect_cluster(all_settings: Settings) -> Inspection:
         for warning in check_cluster(cluster, settings):
             pulumi.log.warn(warning)
     except CommandError as error:
-        pulumi.log.warn(f"Context {context!r} can't be asked whether its nodes and storage are suitable. ({error})")
+        pulumi.log.warn(f"Could not query context {context!r} to check its nodes and storage. ({error})")
     return replace(inspection, problems_of_new_stack=(*permission_problems, *inspection.problems_of_new_stack))
 
 

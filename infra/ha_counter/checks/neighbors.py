@@ -24,8 +24,8 @@ def describe_foreign_objects(cluster: Cluster, namespace: str, snapshot_volume: 
     if not foreign:
         return ""
     return (
-        f"The counter needs names that objects of others have, so nothing was changed: {', '.join(foreign)}. Give this "
-        "stack another `namespace`."
+        f"Other objects already have names that the counter needs, so nothing was changed: {', '.join(foreign)}. "
+        "Give this stack another `namespace`."
     )
 
 

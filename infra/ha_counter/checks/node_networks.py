@@ -29,8 +29,9 @@ def warnings(settings: Settings, nodes: Sequence[Node]) -> Iterator[str]:
     ]
     if missing:
         yield (
-            "nodeNetworks lacks addresses from which nodes reach pods on other nodes, so backup may be unable to mount "
-            f"its volume: set it to {','.join([settings['node_networks'], *missing])!r}, or set snapshotVolume to claim"
+            "nodeNetworks lacks addresses from which nodes reach pods on other nodes, so the backup service may be "
+            f"unable to mount its volume: set it to {','.join([settings['node_networks'], *missing])!r}, or set "
+            "snapshotVolume to claim"
         )
 
 

@@ -12,8 +12,8 @@ def describe_missing_permission(cluster: Cluster, namespace: str) -> str:
     if cluster.can_i(verb="patch", resource="namespaces", name=namespace, namespace=namespace):
         return ""
     return (
-        f"Your account may not create or change the namespace {namespace}. If you have been given a namespace, set "
-        "`namespace` to its name, `createNamespace` to false, and `snapshotVolume` to claim "
+        f"Your account lacks permission to create or change the namespace {namespace}. If you have been given a "
+        "namespace, set `namespace` to its name, `createNamespace` to false, and `snapshotVolume` to claim "
         "(docs/operations.md#with-only-one-namespace)"
     )
 
@@ -27,7 +27,7 @@ def describe_missing_namespace(cluster: Cluster, namespace: str) -> str:
     except RefusedError as error:
         if error.status != HTTPStatus.FORBIDDEN:
             raise
-        reason = "does not exist, or your account may not `get` it"
+        reason = "does not exist, or your account lacks permission to `get` it"
     return (
         f"The namespace {namespace} {reason}, so nothing was changed. Since `createNamespace` is false, set "
         "`namespace` to one that you have been given, or ask an administrator to create it"

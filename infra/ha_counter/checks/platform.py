@@ -19,7 +19,7 @@ def detect_platform(settings: Settings) -> str | None:
     except CommandError as error:
         pulumi.log.warn(
             f"The nodes of context {context!r} can't be listed, so images are built for this machine's architecture. "
-            f"Set `platform` if the nodes have another. ({error})"
+            f"Set `platform` if the nodes have a different architecture. ({error})"
         )
         return None
     return common_platform(nodes, parse_filter(settings["node_selector"], settings["tolerations"]), context)
@@ -30,8 +30,8 @@ def common_platform(nodes: list[Node], node_filter: NodeFilter, context: str | N
     platforms = sorted({f"linux/{node['status']['nodeInfo']['architecture']}" for node in node_filter.usable(nodes)})
     if len(platforms) > 1:
         raise pulumi.RunError(
-            f"The nodes of context {context!r} are of several architectures, and images are built for one: set "
-            f"`platform` to {' or '.join(platforms)}, and pods run on those nodes only"
+            f"The nodes of context {context!r} have several architectures, but images are built for only one: set "
+            f"`platform` to {' or '.join(platforms)}. Pods will then run only on nodes of that platform"
         )
     # There may be no nodes yet, because some clusters create their first node only when a pod needs it.
     return platforms[0] if platforms else f"linux/{node_filter.labels.get(ARCHITECTURE, 'amd64')}"

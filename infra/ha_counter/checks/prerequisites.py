@@ -23,9 +23,9 @@ _CSI_DRIVERS = {
     "kubernetes.io/gce-pd": "pd.csi.storage.gke.io",
 }
 _STORAGE_CLASS_HINT = (
-    "on EKS, the add-on aws-ebs-csi-driver brings one with `defaultStorageClass.enabled`; for EKS Auto Mode, see "
+    "on EKS, the add-on aws-ebs-csi-driver creates one with `defaultStorageClass.enabled`; for EKS Auto Mode, see "
     "https://docs.aws.amazon.com/eks/latest/userguide/create-storage-class.html; elsewhere, Rancher's "
-    "local-path-provisioner brings one"
+    "local-path-provisioner provides one"
 )
 
 # The driver of EKS Auto Mode. Its nodes run Bottlerocket, and may not exist yet.
@@ -63,7 +63,7 @@ def check_cluster(cluster: Cluster, settings: Settings) -> list[str]:
         *scheduling_problems,
     ]:
         name = f"context {settings['context']!r}" if settings["context"] else "the cluster"
-        raise pulumi.RunError("\n  ".join([f"{name} can't take the deployment yet:", *problems]))
+        raise pulumi.RunError("\n  ".join([f"{name} is not ready for the deployment:", *problems]))
     return [
         *scheduling_warnings,
         *_nfs_client_warnings(settings, cluster, nodes),
@@ -166,5 +166,5 @@ def _member_problems(settings: Settings, cluster: Cluster) -> Iterator[str]:
     if claims and members != member_count(claims) and not cluster.get(stateful_set(namespace)):
         yield (
             f"volumes: etcdMembers is {members}: it must be {member_count(claims)} for this `up`, "
-            f"because the volumes of so many members are still there, in namespace {namespace}; change it afterwards"
+            f"because namespace {namespace} still has volumes from that many members; change it afterwards"
         )

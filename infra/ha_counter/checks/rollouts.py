@@ -118,7 +118,7 @@ def _last_failures(pod: Object) -> Iterator[str]:
         if end and end["exitCode"]:
             last_line = end.get("message", "").strip().rpartition("\n")[2]
             name = pod["metadata"]["name"] + (f" (container {container['name']})" if containers[1:] else "")
-            failure = f"{name} has ended with {end.get('reason', 'Error')} ({end['exitCode']})"
+            failure = f"{name} exited with {end.get('reason', 'Error')} ({end['exitCode']})"
             yield f"{failure}: {last_line}" if last_line else failure
 
 

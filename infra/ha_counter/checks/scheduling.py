@@ -35,7 +35,7 @@ def check(cluster: Cluster, settings: Settings, nodes: Sequence[Node]) -> tuple[
         [*_no_suitable_nodes(settings, usable), *_excluded_volumes(settings, member_volumes, snapshot_volumes, nodes)]
     )
     if len(usable) < 3 and not warnings:
-        warnings.append(f"{len(usable)} node(s): the loss of one can cost etcd its quorum; three survive it")
+        warnings.append(f"only {len(usable)} usable node(s): etcd needs three to keep its quorum if a node is lost")
     return problems, warnings
 
 
@@ -66,8 +66,8 @@ def _too_few_nodes(settings: Settings, usable: Sequence[Node]) -> Iterator[str]:
     members = settings["etcd_members"]
     if settings["spread"] == "required" and members > len(usable):
         yield (
-            f"nodes: {len(usable)} can't hold {members} members while spread is 'required': add nodes, or set spread "
-            "to 'preferred', and members share them"
+            f"nodes: {len(usable)} usable node(s) can't hold {members} members while spread is 'required': add nodes, "
+            "or set spread to 'preferred' to let members share nodes"
         )
 
 

@@ -114,8 +114,9 @@ class _Watcher:
         while (stopping := self._stopping_replicas()) and time.monotonic() < deadline:
             time.sleep(_QUICK_INTERVAL)
         return [
-            f"The old replica {pod['metadata']['name']} has not ended, and may still admit the previous `clients`. If "
-            f"its node {pod['spec'].get('nodeName')} is lost, shut that down, and delete it from the cluster"
+            f"The old replica {pod['metadata']['name']} has not terminated, and may still accept the previous "
+            f"`clients`. If its node {pod['spec'].get('nodeName')} is lost, shut the node down, and delete it from the "
+            "cluster"
             for pod in stopping
         ]
 
@@ -131,7 +132,10 @@ class _Watcher:
                 break
             if time.monotonic() >= deadline:
                 status_command = f"ha-counter status --namespace {self._namespace}"
-                problem = bucket["problem"] or f"backup is still waiting for it. Check again with `{status_command}`"
+                problem = (
+                    bucket["problem"]
+                    or f"the backup service is still waiting for the bucket. Check again with `{status_command}`"
+                )
                 return self._add_context(f"The copy in the bucket is not being updated: {problem}")
             time.sleep(_QUICK_INTERVAL)
         return ""

@@ -9,8 +9,8 @@ from urllib.parse import urlsplit
 _DEFAULT_PORTS = {"http": 80, "https": 443}
 
 REHEARSAL_NOTICE = (
-    "This is a rehearsal (offsiteReadOnly): its numbers repeat production's, and the bucket gets none of them. Send "
-    "no clients here."
+    "This is a rehearsal (offsiteReadOnly): it returns duplicates of production's values, and writes nothing to the "
+    "bucket. Don't send clients here."
 )
 
 

@@ -71,10 +71,10 @@ def _token_problems(name: str, hashes: list[str], owners: dict[str, str]) -> Ite
         if not _HASH.fullmatch(token_hash):
             yield (
                 f"{key} is not a hash: it must be `sha256:` and 64 hexadecimal digits. If it is a token, others may "
-                "have seen it, so make a new one with `ha-counter token`"
+                "have seen it, so create a new one with `ha-counter token`"
             )
         elif token_hash in _HASHES_OF_NOTHING:
-            yield f"{key} is the hash of an empty text: it must be that of a token, as `ha-counter token` prints it"
+            yield f"{key} is the hash of an empty string: it must be a token's hash, as `ha-counter token` prints it"
         elif (owner := owners.setdefault(token_hash, name)) != name:
             yield f"{key} is also a token of {owner}: each client must have its own"
 
@@ -85,12 +85,12 @@ def _right_problems(name: str, entry: dict[str, Any]) -> Iterator[str]:
         # before it is missing.
         yield f"clients.{name} has an unknown key: it may have only `tokens`, `count` and `read`"
     elif not _items(entry, "count") and not _items(entry, "read"):
-        yield f"clients.{name} may do nothing: it must have `count` or `read`, with a list of counters"
+        yield f"clients.{name} has no permissions: it must have `count` or `read`, with a list of counters"
     for right in ("count", "read"):
         for index, pattern in enumerate(_items(entry, right)):
             key = f"clients.{name}.{right}[{index}]"
             if not isinstance(pattern, str):  # Pulumi reads 007 as 7
-                yield f"{key} is not a text: it must be a counter's name or a prefix, in quotes"
+                yield f"{key} is not a string: it must be a counter's name or a prefix, in quotes"
             elif not _PATTERN.fullmatch(pattern):
                 yield f"{key} is {pattern!r}: it must be one counter's name, or a prefix with a final *"
 

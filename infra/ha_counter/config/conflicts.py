@@ -49,7 +49,7 @@ def required_bucket_keys(texts: Mapping[str, str], outputs: Iterable[str]) -> Se
 
 def _bucket_without_backup(texts: Mapping[str, str], required: Sequence[str]) -> Iterator[str]:
     if "offsiteUrl" in required and texts.get("snapshotVolume") == "none":
-        yield "snapshotVolume is 'none': it must be server or export or claim, since the bucket gets copies from it"
+        yield "snapshotVolume is 'none': it must be server or export or claim, since uploads to the bucket need it"
 
 
 def rehearsal_on_export(texts: Mapping[str, str]) -> Iterator[str]:

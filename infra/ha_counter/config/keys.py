@@ -58,7 +58,7 @@ _VOLUME_SIZE = replace(quantity("bytes", "1"), allowed=quantity("bytes", MIN_STO
 _STORAGE_CLASS = matching('the name of a StorageClass, or "" for the cluster\'s default', f"|{HOST}")
 
 _MEMBERS_VOLUMES = "Kubernetes does not change the volumes of a StatefulSet"
-_SNAPSHOT_VOLUME = "the snapshots' volume is made only once"
+_SNAPSHOT_VOLUME = "the snapshot volume is created only once"
 _NO_IDENTITIES = "Workload identities are not supported"
 
 KEYS = {
@@ -70,7 +70,7 @@ KEYS = {
     # Relative paths are rejected, because the program runs in infra/, and not in the user's working directory.
     "kubeconfig": Key(
         matching(
-            """an absolute path, the file's content, or "" for the one that kubectl would take""",
+            """an absolute path, the file's content, or "" for the one that kubectl would use""",
             r"(?s)|~?/.+|\{.*|.*\n.*",
         ),
         is_inspected=True,
@@ -78,7 +78,7 @@ KEYS = {
     # Four characters shorter than Kubernetes allows, because the NFS server's namespace appends "-nfs" to this name.
     "namespace": Key(
         matching("up to 59 of a-z, 0-9 and inner hyphens", rf"(?=.{{1,59}}$){LABEL}"),
-        fixed_because="in another one the count would restart",
+        fixed_because="in another namespace the count would restart",
         is_inspected=True,
     ),
     "createNamespace": Key(one_of("true", "false"), is_structural=True, is_inspected=True),
@@ -172,16 +172,16 @@ KEYS = {
     "offsiteEndpoint": Key(
         parsed_by(
             bucket.parse_endpoint,
-            "the URL at which pods reach the bucket's server, without a path or keys, like https://s3.example.com or "
-            'http://10.0.0.7:3900, or "" for Amazon S3',
+            "the URL at which pods reach the bucket's server, without a path or credentials, like "
+            'https://s3.example.com or http://10.0.0.7:3900, or "" for Amazon S3',
         )
     ),
     "offsiteRegion": Key(matching('a region like "eu-central-1", or "" for us-east-1', r"[\w-]*")),
     "offsiteAuthority": Key(
         parsed_by(
             bucket.check_authority,
-            'the certificate of the server\'s authority as PEM, without a private key, or "". To set it from a file, '
-            "type `pulumi config set offsiteAuthority < FILE`",
+            'the certificate of the server\'s CA as PEM, without a private key, or "". To set it from a file, '
+            "run `pulumi config set offsiteAuthority < FILE`",
         )
     ),
     "offsiteAccessKeyId": Key(

@@ -84,7 +84,7 @@ class Cluster:
     def can_i(self, **attributes: str) -> bool:
         """Return whether the account may make a request with these attributes, as `kubectl auth can-i` does."""
         path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
-        review = self.request("POST", path, "The account's permissions", {"spec": {"resourceAttributes": attributes}})
+        review = self.request("POST", path, "Permission check", {"spec": {"resourceAttributes": attributes}})
         return bool(review["status"]["allowed"])
 
     def patch(self, item: Object, changes: Object, manager: str) -> None:
@@ -119,7 +119,7 @@ class Cluster:
             server, reason = self._connection.server, getattr(error, "reason", error)
             raise CommandError(f"{subject}: the API server {server} does not answer: {reason}") from error
         if status == HTTPStatus.UNAUTHORIZED:
-            raise RefusedError(f"{self.context}: the cluster refuses the login; log in again", status)
+            raise RefusedError(f"{self.context}: the cluster rejected the credentials; log in again", status)
         raise RefusedError(f"{subject}: {refusal_reason(status, answer)}", status)
 
     def kinds(self, api_version: str) -> dict[str, Object]:

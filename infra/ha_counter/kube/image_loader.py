@@ -57,6 +57,6 @@ def loader_command(context: str, kubeconfig: str) -> list[str]:
     if tool == "k3d":
         return ["k3d", "image", "import", "--cluster", name]
     raise RuntimeError(
-        f"imageDelivery is 'load', which knows kind, k3d, minikube, Docker Desktop, OrbStack and Rancher Desktop, but "
-        f"not the cluster {cluster!r} of context {context!r}: set imageDelivery to push, and registry"
+        f"imageDelivery is 'load', which supports kind, k3d, minikube, Docker Desktop, OrbStack and Rancher Desktop, "
+        f"but not the cluster {cluster!r} of context {context!r}: set imageDelivery to push, and set registry"
     )

@@ -53,7 +53,9 @@ class LoginPlugin:
             )
             return dict(json.loads(output)["status"])
         except (OSError, subprocess.CalledProcessError, ValueError, KeyError, TypeError) as error:
-            raise CommandError(f"its plugin has failed. Log in again, or install {config.get('command')}") from error
+            raise CommandError(
+                f"its credential plugin failed. Log in again, or install {config.get('command')}"
+            ) from error
 
     def _cluster_info(self) -> Fields:
         info = {key: value for key, value in self._cluster.items() if key != "extensions"}

@@ -107,7 +107,7 @@ def _advice_for_change(changed: Sequence[str], old: Mapping[str, str], new: Mapp
             f"move it to a new stack with `ha-counter export FILE {old_flags}` and `ha-counter restore --file FILE "
             f"{new_flags}` (docs/operations.md#moving-to-another-cluster)"
         )
-    advice = f"Set the old values. To get the new ones and keep the count, {way}."
+    advice = f"Restore the old values. To apply the new values and keep the count, {way}."
     if "context" in changed:
         advice += ' If the old cluster is lost, follow "The cluster is gone" (docs/recovery.md#the-cluster-is-gone).'
     return advice
