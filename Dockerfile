@@ -1,25 +1,27 @@
-# The images of the system, one target each. Build them from the top of the repository:
+# One build target for each image. Build from the repository root:
 #   docker build --target counter .
-# The classic builder builds every stage above its target. So a stage that only some images need is as far down as
+# The classic builder builds every stage above its target, so stages that only some images need come as late as
 # possible.
 
-# The base images, named only here: the local cluster reads this file, and makes its own images with the same names.
-# Python's minor version is that of the Debian release; etcd's is that of tools/etcd/go.mod (`make upgrade`).
+# The base images are defined only here. The local cluster reads this file and builds substitutes with the same names.
+# Python's minor version matches the Debian release. etcd's minor version matches tools/etcd/go.mod (`make upgrade`).
 ARG PYTHON_IMAGE=python:3.13-slim-trixie
 ARG ETCD_IMAGE=gcr.io/etcd-development/etcd:v3.7.3
 
-# The release, as in pyproject.toml. Each image names it last, so that a new release builds no layer anew.
+# The release version, as in pyproject.toml. Each image uses it in its last step, so that a version bump rebuilds no
+# layers.
 ARG RELEASE=1.2.0
 
-# The packages of the programs that talk to etcd. They are installed before the code is copied, so that a changed line
-# doesn't install everything again.
+# Dependencies of the programs that talk to etcd. They are installed before the code is copied, so that a code change
+# doesn't reinstall them.
 FROM ${PYTHON_IMAGE} AS packages
 COPY app/requirements.txt ./
 RUN pip install --no-cache-dir --target /packages -r requirements.txt
 
 
-# Python without pip: pods install nothing. It comes without compiled modules, and pods can't write any. So each image
-# imports its program once: else every start would compile all of it, which takes a second of processor time.
+# Python without pip, because pods install nothing. The base image has no compiled bytecode, and pods can't write any.
+# Each image therefore imports its program once at build time. Otherwise every start would compile all modules, which
+# takes a second of CPU time.
 FROM ${PYTHON_IMAGE} AS python
 ENV PYTHONUNBUFFERED=1
 RUN rm -r $(python -c 'import pip; print(*pip.__path__)')* \
@@ -27,11 +29,11 @@ RUN rm -r $(python -c 'import pip; print(*pip.__path__)')* \
 WORKDIR /app
 
 
-# Python without a shell, and the common part of the images whose programs talk to etcd.
+# The shared base of the images whose programs talk to etcd. It has no shell.
 FROM python AS service
 RUN rm /usr/bin/bash /usr/bin/dash /usr/bin/sh
 ENV PYTHONPATH=/packages
-# gRPC's newer engine takes every call through four more threads. Without it a call costs a fifth less.
+# Disable gRPC's newer EventEngine, which passes every call through four more threads. That makes calls 20% cheaper.
 ENV GRPC_EXPERIMENTS=-event_engine_client
 COPY --from=packages /packages /packages
 COPY --chown=65532:65532 app/etcd ./etcd
@@ -56,16 +58,17 @@ FROM ${ETCD_IMAGE} AS etcd-binaries
 FROM python AS etcd
 LABEL org.opencontainers.image.title="ha-counter: etcd" \
       org.opencontainers.image.description="A member of the etcd cluster that holds the count"
-# nslookup, for people who look into a member.
+# Install nslookup for debugging inside a member's pod.
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends bind9-dnsutils \
     && rm -rf /var/lib/apt/lists/*
 COPY --from=etcd-binaries /usr/local/bin/etcd /usr/local/bin/etcdutl /usr/local/bin/
-# `kubectl exec` passes on a proxy that the platform has injected, and etcdctl would use it to reach the other members.
+# Wrap etcdctl so that it ignores proxies. `kubectl exec` inherits any proxy variables that the platform has injected,
+# and etcdctl would use that proxy to reach the other members.
 COPY --from=etcd-binaries /usr/local/bin/etcdctl /usr/local/libexec/
 RUN printf '#!/bin/sh\nNO_PROXY="*" no_proxy="*" exec /usr/local/libexec/etcdctl "$@"\n' > /usr/local/bin/etcdctl \
     && chmod 755 /usr/local/bin/etcdctl
-# What a member needs of it, which is all in the standard library.
+# Copy only the modules of `service` that a member needs. They depend only on the standard library.
 COPY --chown=65532:65532 app/service/__init__.py app/service/environment.py app/service/epochs.py \
     app/service/files.py app/service/tls.py app/service/versions.py app/service/web.py ./service/
 COPY --chown=65532:65532 app/member ./member
@@ -86,7 +89,7 @@ FROM service AS backup
 LABEL org.opencontainers.image.title="ha-counter: backup" \
       org.opencontainers.image.description="Saves etcd's snapshots and a journal of all changes"
 COPY --from=backup-packages /packages /packages
-# Backup tries uploads, and makes exports, by starting an etcd from them.
+# The backup service starts a temporary etcd to verify uploaded snapshots and to create exports.
 COPY --from=etcd-binaries /usr/local/bin/etcd /usr/local/bin/etcdctl /usr/local/bin/etcdutl /usr/local/bin/
 COPY --chown=65532:65532 app/member ./member
 COPY --chown=65532:65532 app/backup ./backup
@@ -123,11 +126,11 @@ LABEL org.opencontainers.image.title="ha-counter: NFS server" \
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends nfs-ganesha nfs-ganesha-vfs \
     && rm -rf /var/lib/apt/lists/* \
-    # nfs-ganesha looks there for the volume's file system. Docker makes this link in containers, other runtimes don't.
+    # nfs-ganesha finds the volume's file system in /etc/mtab. Docker creates this link, but other runtimes don't.
     && ln --symbolic --force /proc/self/mounts /etc/mtab
 COPY app/nfs ./nfs
 RUN ["python", "-c", "import nfs.__main__, nfs.probe"]
-# Root, but only with the capabilities that the pod has: the server opens files by handles, as the user of each client.
+# Run as root, limited to the pod's capabilities, because the server opens files by handle and as each client's user.
 USER 0:0
 EXPOSE 2049
 ENTRYPOINT ["python", "-m", "nfs"]

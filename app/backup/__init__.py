@@ -1,4 +1,4 @@
-"""Backup, which takes snapshots of etcd, and keeps a journal of all changes after them.
+"""The backup service, which takes etcd snapshots and keeps a journal of all later changes.
 
-The controller decides when an epoch begins from these data. The member that begins it restores them.
+The controller decides when to start a new epoch from this data, and that epoch's first member restores it.
 """

@@ -17,16 +17,16 @@ from service import logs, program
 from service.environment import SettingsError, new_parser
 from service.tls import CONTROLLER_ROLE, MEMBER_ROLE
 
-# Most requests are answered at once. Requests that use the volume end within ten seconds if the NFS server is lost.
+# Most requests return immediately. If the NFS server is lost, requests that use the volume end within ten seconds.
 _THREADS = 24
 
 _MAX_BODY_BYTES = 8 * 1024**3  # the largest database that etcd recommends
 
 
 def main() -> int:
-    """Serve until the process gets a signal to stop, or run a command.
+    """Serve until the process receives a stop signal, or run a command.
 
-    Returns the exit code: 2 if the environment is wrong, 1 if a command failed, else 0.
+    Returns the exit code: 2 if the environment is invalid, 1 if a command failed, else 0.
     """
     parser = new_parser("backup", __doc__, Settings)
     commands.add_commands(parser)
@@ -41,7 +41,7 @@ def main() -> int:
 
     logs.set_up(settings.log_level, settings.pod)
     os.umask(0o077)  # other users may mount the volume, too
-    # waitress keeps large request bodies in temporary files. The container can write them only here.
+    # waitress buffers large request bodies in temporary files, which the container can write only to this folder.
     tempfile.tempdir = str(settings.scratch_dir)
     metrics = Metrics()
     backup = Backup(settings, metrics)

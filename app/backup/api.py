@@ -1,4 +1,4 @@
-"""Backup's HTTP interface, for snapshots and the journal. Responses are JSON, except for files."""
+"""The backup service's HTTP API for snapshots and the journal. Responses are JSON, except for files."""
 
 import logging
 from collections.abc import Iterator
@@ -14,7 +14,7 @@ from service.falcon_app import MAX_QUOTED, new_app
 
 _log = logging.getLogger(__name__)
 
-# The reasons that clients may give for a snapshot. Backup itself has others.
+# The snapshot reasons that clients may specify. The backup service uses other reasons internally.
 _CLIENT_REASONS = ("request", "down", "stop")
 
 _BLOCK_BYTES = 1 << 20
@@ -44,19 +44,19 @@ class Resource:
 
 
 class Snapshots(Resource):
-    """`GET /snapshots` lists the snapshots, and says how far the journal goes. `POST /snapshots` takes a snapshot."""
+    """`GET /snapshots` lists the snapshots and the journal's status. `POST /snapshots` takes a snapshot."""
 
     def on_get(self, request: falcon.Request, response: falcon.Response) -> None:
-        """With `?needed=NAME`, backup keeps that snapshot until a request names another one.
+        """Return the overview. `?needed=NAME` protects a snapshot from cleanup until a request names another one.
 
-        The controller adds `epoch` and `cluster` from its record.
+        The controller also sends the parameters `epoch` and `cluster`, which come from its record.
         """
         if (epoch := request.get_param_as_int("epoch")) is not None:
             self._backup.note_record(request.get_param_as_int("cluster", required=True), epoch)
         response.media = self._backup.overview(request.get_param("needed", default=""))
 
     def on_post(self, request: falcon.Request, response: falcon.Response) -> None:
-        """With `?leader=etcdN`, backup takes a snapshot only if that member is the leader."""
+        """Take a snapshot. With `?leader=etcdN`, take it only if that member is the leader."""
         reason = request.get_param("reason", default="request")
         if reason not in _CLIENT_REASONS:
             raise falcon.HTTPBadRequest(
@@ -71,7 +71,7 @@ class Snapshots(Resource):
 
 
 class Exports(Resource):
-    """`POST /exports?snapshot=NAME` makes a file from which another deployment can start. `GET /files/...` sends it."""
+    """`POST /exports?snapshot=NAME` creates a file to restore a deployment from. `GET /files/NAME` downloads it."""
 
     def on_post(self, request: falcon.Request, response: falcon.Response) -> None:
         export = self._backup.export(request.get_param("snapshot", default="latest"))
@@ -87,7 +87,7 @@ class Files(Resource):
 
 
 class File(Resource):
-    """`GET /files/NAME` sends a snapshot or an exported file. With the header `Range`, it sends only those bytes."""
+    """`GET /files/NAME` returns a snapshot or an exported file. It supports the `Range` header."""
 
     def on_get(self, request: falcon.Request, response: falcon.Response, name: str) -> None:
         path = self._backup.exported.get(name)
@@ -108,7 +108,7 @@ class File(Resource):
 
 
 class Journal(Resource):
-    """`GET /journals/NAME` sends the journal after a snapshot."""
+    """`GET /journals/NAME` returns the journal lines that follow a snapshot."""
 
     def on_get(self, _request: falcon.Request, response: falcon.Response, name: str) -> None:
         response.content_type = "text/plain"
@@ -116,21 +116,21 @@ class Journal(Resource):
 
 
 class Totals(Resource):
-    """`GET /totals/NAME` sends the totals in a snapshot, by the names of their counters. An invalid total is null."""
+    """`GET /totals/NAME` returns a snapshot's totals, keyed by counter name. An invalid total is null."""
 
     def on_get(self, _request: falcon.Request, response: falcon.Response, name: str) -> None:
         response.media = {"totals": self._backup.totals_in(name)}
 
 
 class OffsiteTotals(Resource):
-    """`GET /offsite/totals` sends the totals that the bucket has now, in the same form."""
+    """`GET /offsite/totals` returns the bucket's current totals, in the same format as `GET /totals/NAME`."""
 
     def on_get(self, _request: falcon.Request, response: falcon.Response) -> None:
         response.media = {"totals": self._backup.totals_in_bucket()}
 
 
 def _in_blocks(lines: Iterator[bytes]) -> Iterator[bytes]:
-    """Yield the same bytes in larger blocks, because the server sends each item separately."""
+    """Join lines into larger blocks, because the WSGI server sends each yielded item separately."""
     block = bytearray()
     for line in lines:
         block += line

@@ -1,14 +1,14 @@
-"""The journal's lines that are not in the bucket yet. To read them from the volume again would cost much more."""
+"""An in-memory buffer of journal lines awaiting upload to the bucket. Rereading the volume would cost much more."""
 
 import threading
 from collections import deque
 
-# Beyond this, the oldest lines are dropped, and the bucket needs a new snapshot instead.
+# Above this size, the oldest lines are dropped, and a new snapshot has to be uploaded instead.
 MAX_BYTES = 16 << 20
 
 
 class Backlog:
-    """The newest lines of one cluster's journal, in memory. Safe for use by many threads."""
+    """The newest journal lines of one cluster, held in memory. Thread-safe."""
 
     def __init__(self) -> None:
         self._cluster = self._start_revision = self._bytes = 0
@@ -16,7 +16,7 @@ class Backlog:
         self._lock = threading.Lock()
 
     def begin(self, cluster: int, after: int) -> None:
-        """Drop all lines. The next one is that of a cluster's first change after this revision."""
+        """Drop all lines, and start collecting the changes of `cluster` that follow revision `after`."""
         with self._lock:
             self._cluster, self._start_revision, self._bytes = cluster, after, 0
             self._lines.clear()
@@ -29,7 +29,7 @@ class Backlog:
                 self._start_revision = self._remove_oldest()
 
     def continues(self, cluster: int, revision: int) -> bool:
-        """Return whether no line after this revision of a cluster was missed or dropped."""
+        """Return whether the backlog continues from this cluster's revision, with no lines missed or dropped."""
         with self._lock:
             return cluster == self._cluster and revision >= self._start_revision
 
@@ -39,7 +39,7 @@ class Backlog:
             return list(self._lines) if cluster == self._cluster else []
 
     def remove(self, cluster: int, last_revision: int) -> None:
-        """Remove a cluster's lines up to this revision, because they are uploaded."""
+        """Remove a cluster's lines up to `last_revision`, once they have been uploaded."""
         with self._lock:
             while cluster == self._cluster and self._lines and self._lines[0][0] <= last_revision:
                 self._remove_oldest()

@@ -1,4 +1,4 @@
-"""Commands for snapshots. `python -m backup COMMAND` runs them in backup's pod, and `ha-counter` elsewhere."""
+"""Snapshot commands. `python -m backup COMMAND` runs them inside the backup pod, and `ha-counter` from outside."""
 
 import argparse
 import json
@@ -10,19 +10,19 @@ from urllib.request import Request
 
 from service import web
 
-# The fields of a snapshot that are printed, in the table and in JSON. Earlier releases lack those on named counters.
+# The snapshot fields to print, as a table or as JSON. Earlier releases don't report the `named_*` fields.
 _FIELDS = ("name", "time", "reason", "revision", "count", "named_counters", "named_sum", "size", "proven", "log")
 _COLUMN_TITLES = {"named_counters": "named counters", "named_sum": "their sum", "log": "log after it"}
 _NUMERIC_FIELDS = ("revision", "count", "named_counters", "named_sum", "size")
 
-# Seconds. The slowest requests start an etcd with a large file.
+# Request timeout, in seconds. The slowest requests start a temporary etcd from a large snapshot.
 TIMEOUT = 600.0
 
-# The bytes of an exported file that one request gets.
+# The number of bytes to download per request when reading an exported file.
 _PIECE = 4 << 20
 
-# A function that sends a request to backup. It takes the method, path, body (bytes or a file) and headers, and returns
-# the response's body, or raises an error.
+# A function that sends a request to the backup service. It takes the method, path, body (bytes or a file) and headers.
+# It returns the response body or raises an error.
 Call = Callable[..., bytes]
 
 Snapshot = Mapping[str, Any]
@@ -39,40 +39,40 @@ def overview(call: Call) -> Mapping[str, Any]:
 
 
 def totals_in(call: Call, snapshot: str) -> Mapping[str, int | None]:
-    """Return the totals in a snapshot, by the names of their counters. A total is None if it is invalid."""
+    """Return a snapshot's totals, keyed by counter name. An invalid total is None."""
     totals: Mapping[str, int | None] = json.loads(call("GET", f"/totals/{quote(snapshot, safe='')}"))["totals"]
     return totals
 
 
 def totals_in_bucket(call: Call) -> Mapping[str, int | None]:
-    """Return the totals that the bucket has now, as `totals_in` does."""
+    """Return the bucket's current totals, in the same format as `totals_in`."""
     totals: Mapping[str, int | None] = json.loads(call("GET", "/offsite/totals"))["totals"]
     return totals
 
 
 def export(call: Call, snapshot: str) -> Mapping[str, Any]:
-    """Have backup make a file from which a deployment can start. Return its description, which `read_export` takes.
+    """Ask the backup service to export a snapshot. Return the file's metadata, to be passed to `read_export`.
 
-    With "latest", the file has the newest snapshot, and all changes in the journal after it.
+    With "latest", the file contains the newest snapshot plus all later changes from the journal.
     """
     export_info: Mapping[str, Any] = json.loads(call("POST", f"/exports?snapshot={quote(snapshot, safe='')}"))
     return export_info
 
 
 def read_export(call: Call, export_info: Mapping[str, Any]) -> Iterator[bytes]:
-    """Yield an exported file in pieces. If it were sent at once, the API server would forward it ever more slowly."""
+    """Yield an exported file in chunks, because the API server's forwarding slows down during one large response."""
     for start in range(0, export_info["size"], _PIECE):
         yield call("GET", f"/files/{export_info['name']}", headers={"Range": f"bytes={start}-{start + _PIECE - 1}"})
 
 
 def upload(call: Call, file: object) -> Snapshot:
-    """Add a snapshot that was taken elsewhere, if etcd can start from it."""
+    """Upload a snapshot that was taken elsewhere. The backup service accepts it only if etcd can start from it."""
     snapshot: Snapshot = json.loads(call("PUT", "/files", file))
     return snapshot
 
 
 def add_commands(parser: argparse.ArgumentParser) -> None:
-    """Add the commands to a parser. `run` takes the arguments that it parses."""
+    """Add the subcommands to a parser. Pass the parsed arguments to `run`."""
     commands = parser.add_subparsers(title="commands", dest="command", metavar="COMMAND")
     helps = {
         "snapshot": "take a snapshot, and verify it",
@@ -120,7 +120,7 @@ def run(arguments: argparse.Namespace, port: int) -> int:
 
 
 def format_overview(content: Mapping[str, Any], output_format: str) -> str:
-    """Return the overview as a table for people, or as JSON for programs."""
+    """Format the overview as a table or as JSON."""
     if output_format == "json":
         snapshots = [{field: one.get(field) for field in _FIELDS} for one in content["snapshots"]]
         return json.dumps({"snapshots": snapshots, "offsite": content.get("offsite")})
@@ -139,7 +139,7 @@ def format_overview(content: Mapping[str, Any], output_format: str) -> str:
 
 
 def describe_count(content: Mapping[str, Any]) -> str:
-    """Return what a snapshot or an exported file has counted, for a line of output."""
+    """Return a one-line summary of the counters in a snapshot or an exported file."""
     count, counters = f"count {content['count']}", content.get("named_counters")
     if counters is None:
         return f"{count}, named counters unknown"
@@ -152,13 +152,13 @@ def describe_bucket(offsite: Mapping[str, Any]) -> str:
     """Return the age of the newest copy in the bucket, and the bucket's URL and problem if `offsite` has them."""
     age = offsite["age"]
     copy = "no complete copy since backup started" if age is None else f"newest copy {age:,.0f} s old"
-    if offsite.get("read_only"):  # earlier releases lack it
+    if offsite.get("read_only"):  # earlier releases don't report this field
         copy = "read-only"
     return "; ".join(filter(None, (offsite.get("url"), copy, offsite["problem"])))
 
 
 def format_table(snapshots: Sequence[Snapshot]) -> str:
-    """Return a table of snapshots. Numbers are aligned to the right, and all else to the left."""
+    """Return a table of snapshots, with numbers right-aligned and all other columns left-aligned."""
     rows = [[_COLUMN_TITLES.get(field, field) for field in _FIELDS]]
     rows += [[_format_cell(field, snapshot.get(field)) for field in _FIELDS] for snapshot in snapshots]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
@@ -171,7 +171,7 @@ def format_table(snapshots: Sequence[Snapshot]) -> str:
     )
 
 
-def _format_cell(field: str, value: Any) -> str:  # noqa: ANN401 - of backup's JSON
+def _format_cell(field: str, value: Any) -> str:  # noqa: ANN401 - any JSON value
     if value is None:
         return "unknown"
     return f"{value / 2**20:.1f} MiB" if field == "size" else str(value)

@@ -1,4 +1,4 @@
-"""The count that etcd, or a snapshot, has at one revision."""
+"""The count in etcd or in a snapshot at a given revision."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
@@ -12,7 +12,7 @@ from etcd.member import MemberClient
 from etcd.operations import prefix_request
 from service.epochs import FIRST_EPOCH
 
-# The totals that one request reads. It must end within a second, however many counters there are.
+# The number of totals to read per request. Each request must finish within a second, however many counters exist.
 TOTALS_PER_PAGE = 5000
 
 # A counter's name and its total, which is None if it is invalid.
@@ -24,11 +24,11 @@ class CountAtRevision:
     """The count at one revision.
 
     Attributes:
-        cluster: etcd's ID of the cluster, or 0 if the count is that of a file.
-        count: The total of the counter without a name.
-        as_of: The count includes all values that clients had received by then.
-        named_counters: The number of counters with a name, or None if they were not read.
-        named_sum: The sum of their valid totals, or None if they were not read.
+        cluster: The etcd cluster ID, or 0 if the count was read from a file.
+        count: The total of the unnamed counter.
+        as_of: A timestamp. The count includes all values that clients had received by that time.
+        named_counters: The number of named counters, or None if they were not read.
+        named_sum: The sum of the named counters' valid totals, or None if they were not read.
     """
 
     epoch: int
@@ -40,19 +40,19 @@ class CountAtRevision:
     named_sum: int | None = None
 
     def with_totals(self, totals: Iterable[NamedTotal]) -> Self:
-        """Return a copy that has the number and the sum of the named counters among these."""
+        """Return a copy with `named_counters` and `named_sum` calculated from `totals`."""
         named_totals = [total or 0 for name, total in totals if name]
         return replace(self, named_counters=len(named_totals), named_sum=sum(named_totals))
 
 
 def read_count(etcd: MemberClient, revision: int = 0) -> CountAtRevision:
-    """Read the count at a revision from a quorum. Revision 0 stands for the newest. Raises EtcdError."""
+    """Read the count at a revision with a quorum read. Revision 0 means the newest. Raises EtcdError."""
     ranges = (
         RangeRequest(key=keys.EPOCH, revision=revision),
         RangeRequest(key=keys.total_key(""), revision=revision),
         prefix_request(b"c/", revision),  # the shards of format 1, see counter/protocol/format_1.py
     )
-    as_of = datetime.now(UTC)  # before the call, so that the count includes all values that were returned until then
+    as_of = datetime.now(UTC)  # taken before the read, so that the count includes all values returned by this time
     response = etcd.transact(TxnRequest(success=[RequestOp(request_range=each) for each in ranges]))
     epoch, total, shards = ([pair.value for pair in part.response_range.kvs] for part in response.responses)
     return CountAtRevision(

@@ -1,4 +1,4 @@
-"""The follower, which writes etcd's changes to the journal, and checks with a quorum that none is missing."""
+"""The follower, which writes etcd's changes to the journal and uses quorum reads to check that none is missing."""
 
 import itertools
 import threading
@@ -15,19 +15,21 @@ from etcd.errors import CompactedError
 from etcd.member import MemberClient
 from etcd.watch import Watch
 
-# Seconds between two checks whether the journal has everything, and to wait after a failure.
+# Seconds between checks that the journal is up to date.
 _CATCH_UP_INTERVAL = 0.5
+
+# Seconds to wait after a failure.
 _BACKOFF = 1.0
 
-# Seconds in which the watched member must send what a quorum has. Otherwise, the follower watches another member.
+# Seconds that the watched member may lag behind the quorum before the follower switches to another member.
 _MAX_LAG = 2.0
 
 
 class Follower:
-    """Writes etcd's changes to the journal, in two threads of its own.
+    """Writes etcd's changes to the journal, using two background threads.
 
     Attributes:
-        last_complete: The count when the journal last had everything that a quorum had, or None before that.
+        last_complete: The count at the last time that the journal had caught up with etcd, or None if it never has.
     """
 
     def __init__(self, endpoints: Sequence[Endpoint], metrics: Metrics, journal: Journal, problems: Problems) -> None:
@@ -52,13 +54,13 @@ class Follower:
         self._etcd.close()
 
     def read_count(self) -> CountAtRevision:
-        """Return the count that a quorum has now. Raises EtcdError."""
+        """Return the current count from a quorum read. Raises EtcdError."""
         return read_count(self._etcd)
 
     def catch_up(self) -> None:
-        """Wait until the journal has all that a quorum has now, and sync it to the disk. Raises FAILURES.
+        """Wait until the journal reaches etcd's current revision, and sync the journal to disk. Raises FAILURES.
 
-        If the watched member does not send everything within `_MAX_LAG` seconds, end its watch.
+        If the watched member does not deliver that revision within `_MAX_LAG` seconds, close the watch.
         """
         try:
             current = self.read_count()
@@ -68,13 +70,13 @@ class Follower:
             ):
                 if time.monotonic() > end or self._stopping.wait(0.02):
                     break
-        finally:  # if etcd is lost, only the journal may have the last changes
+        finally:  # sync even after an error, because the journal may hold the only copy of the last changes
             self._journal.sync()
         if is_caught_up:
             self.last_complete = current
             self._problems.end("log")
         elif self._watch is not None:
-            self._watch.close()  # a member that is cut off sends neither changes nor an error
+            self._watch.close()  # a partitioned member sends neither changes nor an error
 
     def _run_repeatedly(self, work: Callable[[], None], interval: float) -> None:
         while not self._stopping.wait(_BACKOFF if self._problems.of("log") else interval):
@@ -87,7 +89,7 @@ class Follower:
                     self._problems.begin("log", error)
 
     def _follow_member(self) -> None:
-        """Write all changes that one member sends to the journal. The next call watches another member."""
+        """Watch one member and write its changes to the journal. Each call watches the next member in turn."""
         current = self.read_count()
         if current.cluster != self._journal.cluster:
             self._journal.begin(current.cluster, current.revision)

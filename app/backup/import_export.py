@@ -1,7 +1,7 @@
-"""Snapshots for other deployments, and from them. A standalone etcd opens them, which nobody else can reach.
+"""Export and import of snapshots. Each snapshot is opened in a standalone etcd that no other client can reach.
 
-All functions raise DataOperationError if that fails, and OSError. `scratch` is a folder for temporary files. `identity`
-has the certificate that this etcd uses, and is None without TLS.
+All functions raise DataOperationError if the snapshot can't be processed, and may raise OSError. `scratch` is a folder
+for temporary files. `identity` holds the standalone etcd's certificate, and is None without TLS.
 """
 
 import shutil
@@ -23,24 +23,24 @@ from service.tls import Identity
 def export(
     snapshot: Path, journal: Iterable[bytes], target: Path, scratch: Path, identity: Identity | None
 ) -> CountAtRevision:
-    """Write a file from which a deployment can start: a snapshot with the changes in these lines of the journal."""
+    """Apply journal lines to a snapshot, and save the result to `target`. A deployment can be restored from it."""
     with _run_on_copy(snapshot, scratch, identity) as etcd:
         etcd.replay_journal(journal)
-        migrate_format_1(etcd)  # after the replay, because the journal may be of format 1, too
+        migrate_format_1(etcd)  # after the replay, because the journal may also be in format 1
         etcd.save_snapshot(target)
         return _read_content(etcd, revision_of(target))
 
 
 def verify(file: Path, scratch: Path, identity: Identity | None) -> CountAtRevision:
     """Return the count in a snapshot that was taken elsewhere. Raises BadDataError if the snapshot is invalid."""
-    revision = revision_of(file)  # finds damage before etcd starts, which may fail for other reasons
+    revision = revision_of(file)  # detect corruption first, because starting etcd can also fail for other reasons
     with _run_on_copy(file, scratch, identity) as etcd:
         migrate_format_1(etcd)
         return _read_content(etcd, revision)
 
 
 def totals_in(snapshot: Path, scratch: Path, identity: Identity | None) -> dict[str, int | None]:
-    """Return the totals in a snapshot, by the names of their counters. A total is None if it is invalid."""
+    """Return a snapshot's totals, keyed by counter name. An invalid total is None."""
     with _run_on_copy(snapshot, scratch, identity) as etcd:
         migrate_format_1(etcd)
         return dict(_read_totals(etcd))

@@ -1,7 +1,7 @@
-"""The journal: all changes in etcd, with a line for each revision (`member/journal.py` defines the lines).
+"""The journal of all changes in etcd, with one line per revision (`member/journal.py` defines the line format).
 
-A file has all changes after the revision in its name, without a gap. A new file begins with each snapshot, so that old
-files can be deleted, and after each failure. If two backups run at once, each writes its own files.
+Each file holds consecutive changes, starting after the revision in its name. A new file is started after each failure,
+and with each snapshot so that old files can be deleted. If two backup pods run at once, each writes its own files.
 """
 
 import base64
@@ -27,17 +27,17 @@ _FILE_NAME = re.compile(r"journal-C(?P<cluster>[0-9a-f]{16})-A(?P<after>[0-9]{20
 
 
 class Journal:
-    """The journal of the running cluster. Safe for use by many threads. All methods raise OSError.
+    """The journal of the running cluster. Thread-safe. All methods raise OSError.
 
     Attributes:
-        cluster: etcd's ID of the cluster. It is 0 at the start and after a failure, until `begin` is called.
+        cluster: The etcd cluster ID. It is 0 initially and after a failure, until `begin` is called.
         start_revision: The journal has all changes after this revision.
         revision: The newest revision that was written.
         synced_revision: The newest revision that is on the disk.
     """
 
     def __init__(self, folder: Path, backlog: Backlog | None = None) -> None:
-        """`backlog` gets each line, too."""
+        """Store the journal in `folder`. If `backlog` is given, each line is also added to it."""
         self.cluster = self.start_revision = self.revision = self.synced_revision = 0
         self._folder = folder
         self._backlog = backlog
@@ -45,7 +45,7 @@ class Journal:
         self._lock = threading.Lock()
 
     def begin(self, cluster: int, after: int) -> None:
-        """Begin the journal of a cluster, with the first change after this revision."""
+        """Start a cluster's journal with the first change that follows revision `after`."""
         self.rotate()
         if self._backlog is not None:
             self._backlog.begin(cluster, after)
@@ -61,7 +61,7 @@ class Journal:
             self._file = None
 
     def write(self, revision: int, events: Iterable[Event]) -> None:
-        """Write what a revision has changed. This waits while the volume hangs."""
+        """Append a revision's changes. Blocks while the volume hangs."""
         content = encode_revision(revision, events)
         with self._locked_file() as file:
             if not self.cluster:
@@ -80,14 +80,15 @@ class Journal:
             self.synced_revision = self.revision
 
     def remove_old(self, cluster: int, needed_after: int) -> int:
-        """Delete the files that aren't needed for changes after this revision, and those of other clusters.
+        """Delete other clusters' files, and files that aren't needed to replay the changes after `needed_after`.
 
         Returns the size of all remaining files in bytes.
         """
-        # List them first, because a file that begins after this must stay.
+        # List the deletion candidates first, so that a file created during this cleanup is not deleted.
         journal_files = [path for path in self._folder.iterdir() if _FILE_NAME.fullmatch(path.name)]
         cluster_files = _cluster_files(self._folder, cluster)
-        # The next changes are in the last file that begins at that revision or before. Two backups may each have one.
+        # The first needed change is in the last file that starts at or before `needed_after`. Two backup pods may each
+        # have written such a file.
         first_needed = max((after for after, _ in cluster_files if after <= needed_after), default=0)
         kept = {path for after, path in cluster_files if after >= first_needed}
         for path in journal_files:
@@ -97,7 +98,7 @@ class Journal:
 
     @contextmanager
     def _locked_file(self) -> Iterator[BinaryIO | None]:
-        """Yield the open file, if there is one. An error ends the journal, as it is unknown what was written."""
+        """Lock and yield the open file, or None. An OSError ends the journal, because the file's state is unknown."""
         with self._lock:
             try:
                 yield self._file
@@ -122,7 +123,7 @@ def changes_after(folder: Path, cluster: int, revision: int) -> Iterator[tuple[i
     for after, path in _cluster_files(folder, cluster):
         if after > revision:
             return
-        # A file that is deleted meanwhile has no changes after this revision.
+        # If a concurrent cleanup has deleted the file, it held no changes after this revision.
         with suppress(FileNotFoundError), path.open("rb") as file:
             for number, changes in journal.decode(file):
                 if number > revision:
@@ -131,7 +132,7 @@ def changes_after(folder: Path, cluster: int, revision: int) -> Iterator[tuple[i
 
 
 def totals_after(totals: Mapping[str, int | None], revisions: Iterable[tuple[int, Changes]]) -> dict[str, int | None]:
-    """Return the totals after these changes, by the names of their counters. A total is None if it is invalid."""
+    """Apply the changes to `totals`, and return the result, keyed by counter name. An invalid total is None."""
     result = dict(totals)
     for _, changes in revisions:
         for encoded_key, value in changes.items():
@@ -145,15 +146,15 @@ def totals_after(totals: Mapping[str, int | None], revisions: Iterable[tuple[int
 
 @cache
 def last_revision(folder: Path, cluster: int, revision: int) -> int:
-    """Return the last revision that the journal has, without a gap after this one. Raises OSError.
+    """Return the last revision that the journal reaches from `revision` without a gap. Raises OSError.
 
-    Later calls return the first result again, since reading the journal takes seconds.
+    The result is cached, because reading the journal takes seconds.
     """
     return max([revision, *(number for number, _ in changes_after(folder, cluster, revision))])
 
 
 def add_file(folder: Path, cluster: int, after: int, source: Path) -> None:
-    """Copy a file into the journal. It has a cluster's changes after this revision. Raises OSError."""
+    """Copy `source`, which holds a cluster's changes since revision `after`, into the journal. Raises OSError."""
     files.write(folder / _new_name(cluster, after), files.read(source))
     last_revision.cache_clear()
 

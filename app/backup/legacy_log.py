@@ -1,4 +1,6 @@
-"""The migration of earlier versions' log to a journal. Only this log may have the changes after the last snapshot.
+"""Migration of earlier versions' log files to journal files.
+
+These log files may hold the only copy of the changes since the last snapshot.
 
 A file `log-E...-C<CLUSTER>-A<REVISION>-....log` is a sequence of frames: length of the payload, CRC-32 of type and
 payload (both 4 bytes, big-endian), type (1 byte), payload. Only frames with a revision are needed. Their payload is
@@ -24,8 +26,8 @@ _REVISION_TYPE = 2
 
 
 def migrate(folder: Path) -> None:
-    """Replace each such file by a journal. Raises OSError."""
-    for path in [*folder.iterdir()]:  # on a failing volume, `glob` would find nothing
+    """Replace each legacy log file with a journal file. Raises OSError."""
+    for path in [*folder.iterdir()]:  # not `glob`, which would hide the errors of a failing volume
         if name := _FILE_NAME.fullmatch(path.name):
             writer = re.sub("[^0-9a-z]", "", name["writer"].lower())
             files.write(
@@ -35,7 +37,7 @@ def migrate(folder: Path) -> None:
 
 
 def _journal_lines(content: bytes) -> Iterator[bytes]:
-    """Yield the journal's line for each revision, up to the first frame that is cut off or damaged."""
+    """Yield the journal's line for each revision, up to the first frame that is truncated or corrupt."""
     start = 0
     while start + _HEADER.size <= len(content):
         length, checksum, frame_type = _HEADER.unpack_from(content, start)

@@ -1,4 +1,4 @@
-"""A snapshot of the cluster, from a member that is known to be up to date."""
+"""Download of an etcd snapshot from a member that is verified to be up to date."""
 
 import hashlib
 import random
@@ -12,12 +12,13 @@ from etcd.errors import EtcdError, EtcdUnavailableError
 from etcd.member import MemberClient
 from member.standalone_etcd import BadDataError, DataOperationError, revision_of
 
-# A member sends its database, and then the database's SHA-256 (api/v3rpc/maintenance.go in etcd's source). The database
-# consists of pages, so the size shows if the hash is missing or the end is cut off.
+# A member sends its database followed by the database's SHA-256 (api/v3rpc/maintenance.go in etcd's source). The
+# database consists of whole pages, so the file size reveals a missing hash or a truncated file.
 HASH_BYTES = 32
 PAGE_BYTES = 512
 
-# Seconds. A leader that is to stop may wait for the snapshot (`member/pre_stop.py`).
+# Call timeout, in seconds. It is short because a terminating leader may be waiting for the snapshot
+# (`member/pre_stop.py`).
 _TIMEOUT = 1.0
 
 
@@ -45,7 +46,7 @@ def _download_from(endpoint: Endpoint, target: Path) -> CountAtRevision:
             raise EtcdUnavailableError("it knows no leader")
         if status.corrupt:
             raise SnapshotError("members' data differ (alarm CORRUPT), so a snapshot may be wrong")
-        # A member that is cut off from the others may have old data. So compare its snapshot with what a quorum has.
+        # A partitioned member may have stale data, so compare its snapshot's revision with a quorum read.
         newest_revision = read_count(member).revision
         write_verified(member.snapshot(), target)
         revision = revision_of(target)
@@ -55,7 +56,7 @@ def _download_from(endpoint: Endpoint, target: Path) -> CountAtRevision:
 
 
 def write_verified(parts: Iterable[bytes], target: Path) -> None:
-    """Write a snapshot to a file, and verify the hash at its end. Raises BadDataError if it is wrong, and OSError."""
+    """Write a snapshot to a file and verify its trailing hash. Raises BadDataError on a mismatch, and OSError."""
     digest, last_bytes = hashlib.sha256(), b""
     with target.open("wb") as file:
         for part in parts:

@@ -1,4 +1,4 @@
-"""Backup's metrics, for Prometheus."""
+"""The backup service's Prometheus metrics."""
 
 import math
 from collections.abc import Callable, Iterable, Iterator
@@ -10,7 +10,7 @@ from prometheus_client.registry import Collector
 
 
 class Metrics:
-    """Backup's metrics. A gauge is NaN until its value is known, because 0 would look like a real value."""
+    """The backup service's metrics. A gauge is NaN until its value is known, because 0 would look like a real value."""
 
     def __init__(self) -> None:
         self.registry = CollectorRegistry()
@@ -36,7 +36,7 @@ class Metrics:
         self.failures = self._counter("failures", "Times that a kind of work began to fail.", what=work_kinds)
 
     def add_offsite(self, age: Callable[[], float], reason: Callable[[], str]) -> None:
-        """Add the metrics that only a backup with a bucket has."""
+        """Add the metrics that exist only when a bucket is configured."""
         description = "Time since the bucket last had everything, or since backup started if it has not since then."
         self._gauge("offsite_age_seconds", description).set_function(age)
         self.registry.register(_OffsiteProblem(reason))
@@ -48,14 +48,14 @@ class Metrics:
 
     def _counter(self, name: str, description: str, /, **labels: Iterable[str]) -> Counter:
         counter = Counter(f"backup_{name}", description, [*labels], registry=self.registry)
-        # Each series begins at 0, because Prometheus sees no increase if a series begins with its first event.
+        # Initialize each series to 0. Otherwise Prometheus would not see the first event as an increase.
         for values in product(*labels.values()):
             counter.labels(*values)
         return counter
 
 
 class _OffsiteProblem(Collector):
-    """One series, whose label changes. So an alert can show the reason."""
+    """A single series whose `reason` label changes, so that an alert can show the reason."""
 
     def __init__(self, reason: Callable[[], str]) -> None:
         self._reason = reason

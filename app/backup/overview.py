@@ -1,6 +1,6 @@
-"""The state of snapshots and journal, for clients and metrics.
+"""The status of the snapshots and the journal, for clients and metrics.
 
-The volume may hang, so only `_last_revision` reads it. All else comes from memory.
+The volume may hang, so only `_last_revision` reads from it. Everything else is served from memory.
 """
 
 import math
@@ -19,7 +19,7 @@ from backup.snapshots import Snapshot, Snapshots
 
 
 class Overview:
-    """Describes the snapshots and the journal. Safe for use by many threads."""
+    """Describes the snapshots and the journal. Thread-safe."""
 
     def __init__(
         self, snapshots: Snapshots, journal: Journal, follower: Follower, problems: Problems, offsite: Offsite | None
@@ -34,7 +34,7 @@ class Overview:
     def describe_all(self) -> dict[str, Any]:
         """Return the state of all snapshots and of the journal.
 
-        `end` has the epoch, and the last revision, that the newest snapshot and the journal after it have.
+        `end` is the epoch and the last revision that can be restored from the newest snapshot plus the journal.
         """
         complete, newest = self._last_complete(), self._snapshots.newest()
         return {
@@ -52,7 +52,7 @@ class Overview:
         }
 
     def describe(self, snapshot: Snapshot) -> dict[str, Any]:
-        """Return a snapshot as clients see it. For the newest one, `log` says how far the journal continues from it."""
+        """Return a snapshot's API representation. For the newest snapshot, `log` says where the journal ends."""
         complete, log = self._last_complete(), ""
         if complete is not None and snapshot.cluster == complete.cluster and snapshot is self._base_snapshot():
             log = f"complete to {complete.revision} at {_format_time(complete.as_of)} ({complete.count})"
@@ -61,7 +61,7 @@ class Overview:
         return asdict(snapshot) | derived
 
     def status(self) -> dict[str, Any]:
-        """Return what would be lost with etcd now: two ages in seconds, the journal's problem, and the bucket."""
+        """Return how current the backups are: snapshot age and journal lag in seconds, any problem, bucket status."""
         return {
             "snapshot_age": self.snapshot_age(),
             "log_lag": self.journal_lag(),
@@ -75,12 +75,12 @@ class Overview:
         return newest.age.total_seconds() if newest is not None else None
 
     def journal_lag(self) -> float | None:
-        """Return how many seconds ago snapshot and journal had everything, or None if unknown."""
+        """Return the seconds since the snapshot plus the journal were last up to date, or None if unknown."""
         complete = self._last_complete()
         return (datetime.now(UTC) - complete.as_of).total_seconds() if complete is not None else None
 
     def set_gauges(self, metrics: Metrics) -> None:
-        """Make the gauges show the same values."""
+        """Connect the Prometheus gauges to this overview's values."""
         newest = self._snapshots.newest
         metrics.snapshot_age.set_function(lambda: _or_nan(self.snapshot_age()))
         metrics.snapshot_bytes.set_function(lambda: snapshot.size if (snapshot := newest()) else math.nan)
@@ -90,19 +90,19 @@ class Overview:
             self._offsite.set_gauges(metrics)
 
     def _last_complete(self) -> CountAtRevision | None:
-        """Return the count when the journal last had everything, or None if it does not continue from a snapshot."""
+        """Return the count when the journal was last up to date, or None if the journal has no base snapshot."""
         return None if self._journal.cluster and not self._base_snapshot() else self._follower.last_complete
 
     def _current_problem(self) -> str | None:
-        """Return why the journal has stopped or has no snapshot to continue from, or None if all is healthy."""
+        """Return why the journal has stopped or lacks a base snapshot, or None if there is no problem."""
         reason_for = self._problems.of
         return reason_for("volume") or reason_for("log") or (None if self._base_snapshot() else reason_for("snapshot"))
 
     def _last_revision(self, newest: Snapshot) -> int:
-        """Return the last revision that the newest snapshot and the journal after it have."""
+        """Return the last revision that can be restored from the newest snapshot plus the journal."""
         if newest is self._base_snapshot():
             return max(newest.revision, self._journal.synced_revision)
-        with self._read_lock:  # this takes seconds, so other threads wait for the result
+        with self._read_lock:  # reading takes seconds, so other threads wait and then use the cached result
             return last_revision(self._snapshots.folder, newest.cluster, newest.revision)
 
     def _base_snapshot(self) -> Snapshot | None:

@@ -1,4 +1,4 @@
-"""Backup's errors, and the problems that it has at the moment. Clients see the texts of both."""
+"""The backup service's exceptions and current problems. The messages of both are shown to clients."""
 
 import logging
 
@@ -10,25 +10,25 @@ _log = logging.getLogger(__name__)
 
 
 class SnapshotError(Exception):
-    """No snapshot could be taken, or used. The text says why."""
+    """A snapshot could not be taken or used. The message says why."""
 
 
 class UnknownSnapshotError(SnapshotError):
-    """There is no such snapshot. The text names the existing ones."""
+    """The requested snapshot does not exist. The message lists the existing snapshots."""
 
 
-# After one of these errors, backup tries the same work again.
+# The errors after which the backup service retries an operation.
 FAILURES = (OSError, SnapshotError, DataOperationError, EtcdError)
 
 
-# Metrics call the journal "log".
+# Readable names for log messages, keyed by metric label. Metrics call the journal "log".
 _TITLES = {"log": "journal", "offsite": "bucket's snapshots", "offsite_log": "bucket's journal"}
 
 
 class Problems:
-    """The kinds of work that fail at the moment, such as snapshot, log (the journal), retention or volume.
+    """Tracks which kinds of work are currently failing, such as snapshot, log (the journal), retention or volume.
 
-    Each problem is logged when it begins, and when it ends. Safe for use by many threads.
+    Each problem is logged once when it begins and once when it ends. Thread-safe.
     """
 
     def __init__(self, metrics: Metrics) -> None:
@@ -36,7 +36,7 @@ class Problems:
         self._reasons: dict[str, str] = {}
 
     def of(self, work: str) -> str | None:
-        """Return why this work fails, or None if it does not."""
+        """Return why this kind of work is failing, or None if it is not failing."""
         return self._reasons.get(work)
 
     def begin(self, work: str, error: Exception) -> None:

@@ -1,4 +1,4 @@
-"""The backup service, which takes snapshots regularly, and does what clients request."""
+"""The backup service, which takes scheduled snapshots and handles client requests."""
 
 import logging
 import shutil
@@ -28,23 +28,23 @@ from service import files
 
 _log = logging.getLogger(__name__)
 
-# Seconds between two passes of the thread that takes snapshots.
+# Seconds between iterations of the snapshot thread's loop.
 _LOOP_INTERVAL = 1.0
 
-# Seconds between two cleanups, and between two attempts to take a snapshot that is due.
+# Seconds between cleanups. It is also the delay before a failed snapshot is retried.
 CLEANUP_INTERVAL = 60.0
 
 # The journal is kept for this many of the newest snapshots, because one of them may turn out to be damaged.
 _SNAPSHOTS_WITH_JOURNAL = 3
 
-# If the newest snapshot is older than this, a new one is taken for the bucket.
+# If the newest snapshot is older than this when an upload to the bucket is due, take a new snapshot first.
 _MAX_AGE_FOR_BUCKET = timedelta(minutes=10)
 
 
 class Backup:
-    """Takes snapshots in a thread of its own. Safe for use by many threads.
+    """Takes snapshots in a background thread. Thread-safe.
 
-    Its methods raise SnapshotError. They also do so until the volume has been read.
+    Methods raise SnapshotError if they fail, or if the volume has not been read yet.
 
     Attributes:
         exported: The path of the last exported file, by the file's name.
@@ -92,16 +92,16 @@ class Backup:
         self._follower.close()
         self._snapshot_thread.join(2 * _LOOP_INTERVAL)
 
-    # Requests of clients
+    # Client requests
 
     def note_record(self, cluster: int, epoch: int) -> None:
-        """Note the cluster in the record of a controller that is about to get the overview."""
+        """Remember the cluster ID and epoch from the controller's record. Call this before sending the overview."""
         self._require_loaded()
         if self._offsite is not None:
             self._offsite.note_record(cluster, epoch)
 
     def overview(self, needed: str = "") -> dict[str, Any]:
-        """Return the state of snapshots and journal. The snapshot `needed` is kept until a call names another one."""
+        """Return the snapshot and journal status. Keep the snapshot `needed` until a later call names another one."""
         self._require_loaded()
         self._snapshots.needed = needed or self._snapshots.needed
         if self._offsite is not None and self._offsite.is_filling_volume:
@@ -119,7 +119,7 @@ class Backup:
         local = self._settings.scratch_dir / "taken.db"
         try:
             with self._write_lock:
-                # A new file has all changes after the snapshot, so the previous files can be deleted some day.
+                # Start a new journal file, so that the earlier files can be deleted once they are no longer needed.
                 self._journal.rotate()
                 content = member_snapshot.download(self._settings.etcd_endpoints, local)
                 snapshot = self._snapshots.add(local, reason, content)
@@ -144,7 +144,7 @@ class Backup:
         return snapshot
 
     def verified_file(self, snapshot: Snapshot) -> Path:
-        """Verify a snapshot, and return the path of its file. Raises OSError, too."""
+        """Verify a snapshot, and return the path of its file. Also raises OSError."""
         try:
             self._snapshots.verify(snapshot)
         except ValueError as error:
@@ -155,13 +155,13 @@ class Backup:
         return self._snapshots.path(snapshot.name)
 
     def journal_after(self, snapshot: Snapshot) -> Iterator[bytes]:
-        """Yield the journal's lines after a snapshot. There are none after an upload. Raises OSError."""
+        """Yield the journal lines that follow a snapshot. An uploaded snapshot has none. Raises OSError."""
         return starmap(encode, changes_after(self._settings.snapshots_dir, snapshot.cluster, snapshot.revision))
 
     def totals_in(self, name: str) -> dict[str, int | None]:
-        """Return the totals in a snapshot, by the names of their counters. With "latest", they include the journal.
+        """Return a snapshot's totals, keyed by counter name. With "latest", also apply the journal's later changes.
 
-        Raises OSError, too.
+        Also raises OSError.
         """
         snapshot, settings = self.find_snapshot(name), self._settings
         file = self.verified_file(snapshot)
@@ -175,21 +175,21 @@ class Backup:
         return totals_after(totals, changes_after(settings.snapshots_dir, snapshot.cluster, snapshot.revision))
 
     def totals_in_bucket(self) -> dict[str, int | None]:
-        """Return the totals that the bucket has now, by the names of their counters. Raises FAILURES."""
+        """Return the bucket's current totals, keyed by counter name. Raises FAILURES."""
         if self._offsite is None:
             raise SnapshotError("backup has no bucket: offsiteUrl is not set")
         return self._offsite.read_totals()
 
     def export(self, name: str) -> dict[str, Any]:
-        """Make a file from which a deployment can start. With "latest", it includes the journal after the snapshot.
+        """Create a file to restore a deployment from. With "latest", also apply the journal's later changes.
 
-        Raises OSError, too.
+        Also raises OSError.
         """
         snapshot, settings = self.find_snapshot(name), self._settings
         file = self.verified_file(snapshot)
         lines: Iterable[bytes] = ()
         if name == "latest":
-            with suppress(*FAILURES):  # without etcd, the file has what the journal has
+            with suppress(*FAILURES):  # if etcd is unreachable, export the journal as it is
                 self._follower.catch_up()
             lines = self.journal_after(snapshot)
         try:
@@ -224,7 +224,10 @@ class Backup:
             raise
 
     def _recent_snapshot(self, backlog: Backlog) -> Snapshot | None:
-        """Return a verified snapshot that a backlog continues, or None if `_maintain_snapshots` will take one soon."""
+        """Return a recent, verified snapshot from which the backlog continues, taking a new snapshot if necessary.
+
+        Returns None if `_maintain_snapshots` is about to take a snapshot.
+        """
         snapshot = self._snapshots.newest()
         if snapshot is None or not self._journal.cluster or self._snapshot_reason():
             return None
@@ -236,7 +239,7 @@ class Backup:
     # The thread that takes snapshots
 
     def _maintain_snapshots(self) -> None:
-        """Take snapshots when they are due, and delete old ones, until backup stops."""
+        """Take snapshots when they are due, and delete old ones, until the service stops."""
         while not self._attempt("volume", self._load_volume):
             if self._stopping.wait(_LOOP_INTERVAL):
                 return
@@ -245,15 +248,15 @@ class Backup:
         if self._offsite is not None:
             self._offsite.start(self._stopping)
         next_snapshot, failed_reason = time.monotonic() + self._settings.snapshot_interval, ""
-        # By the first cleanup, the controller has named the snapshot that it needs.
+        # Delay the first cleanup, so that the controller has time to name the snapshot that it needs.
         next_cleanup = time.monotonic() + CLEANUP_INTERVAL
         while not self._stopping.wait(_LOOP_INTERVAL):
-            # If the journal has no snapshot to continue from, take one at once. But each attempt reads all of etcd's
-            # data, so after a failure, the next attempt for the same reason has to wait.
+            # If the journal has no base snapshot, take one immediately. Each attempt reads all of etcd's data, so after
+            # a failure, wait before retrying for the same reason.
             reason = self._snapshot_reason() or "schedule"
             if time.monotonic() >= next_snapshot or reason not in ("schedule", failed_reason):
                 next_snapshot, failed_reason = time.monotonic() + CLEANUP_INTERVAL, reason
-                with suppress(SnapshotError):  # it is logged already
+                with suppress(SnapshotError):  # `take_snapshot` has already logged the error
                     self.take_snapshot(reason)
                     next_snapshot, failed_reason = time.monotonic() + self._settings.snapshot_interval, ""
             if time.monotonic() >= next_cleanup:
@@ -262,7 +265,7 @@ class Backup:
             self._verify_next()
 
     def _attempt(self, kind: str, work: Callable[[], None]) -> bool:
-        """Do some work, note whether it fails, and return whether it succeeded."""
+        """Run `work`, record the outcome in `_problems` under `kind`, and return whether it succeeded."""
         try:
             work()
         except FAILURES as error:
@@ -272,7 +275,7 @@ class Backup:
         return True
 
     def _snapshot_reason(self) -> str:
-        """Return why the journal needs a snapshot to continue from, or "" if it has one."""
+        """Return the reason for taking a base snapshot for the journal, or "" if none is needed."""
         cluster, start_revision = self._journal.cluster, self._journal.start_revision
         snapshot_revisions = self._snapshots.revisions_of(cluster)
         if not cluster or (snapshot_revisions and snapshot_revisions[-1] >= start_revision):
@@ -280,21 +283,21 @@ class Backup:
         return "log" if snapshot_revisions else "epoch"
 
     def _verify_next(self) -> None:
-        """Verify one snapshot of those that were saved before backup started. To verify all of them takes a minute."""
+        """Verify one snapshot from before this process started. Verifying all of them at once would take a minute."""
         unverified = [one for one in self._snapshots.usable.values() if one.name not in self._snapshots.verified]
         if unverified:
             with suppress(SnapshotError, OSError):
                 self.verified_file(unverified[-1])
 
     def _load_volume(self) -> None:
-        """Read which snapshots there are, and log which ones can't be used."""
+        """Load the snapshot list from the volume, and log the unusable snapshots."""
         legacy_log.migrate(self._settings.snapshots_dir)
         self._snapshots.reload()
         for name, reason in self._snapshots.unusable.items():
             _log.warning("can't use snapshot %s: %s", name, reason)
 
     def _clean_up(self) -> None:
-        """Delete old snapshots and old files of the journal, and measure the volume."""
+        """Delete old snapshots and journal files, and update the volume usage metrics."""
         with self._write_lock:
             self._snapshots.reload()
             self._snapshots.remove_old()

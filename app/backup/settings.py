@@ -1,4 +1,4 @@
-"""The settings of backup."""
+"""The backup service's settings."""
 
 import re
 from collections.abc import Callable
@@ -16,7 +16,7 @@ _STACK = r"[-\w.]+/[-\w.]+"
 
 
 def _matching(pattern: str) -> Callable[[str], str]:
-    """Return a function that accepts an empty text or one with this pattern, and raises ValueError for any other."""
+    """Return a parser that accepts an empty string or a match of `pattern`, and otherwise raises ValueError."""
 
     def parse(value: str) -> str:
         if value and not re.fullmatch(pattern, value, re.ASCII):
@@ -31,7 +31,7 @@ def _parse_boolean(value: str) -> bool:
 
 
 def _parse_endpoint(value: str) -> str:
-    """Return a URL without a path. obstore would panic at an invalid one."""
+    """Validate and return a URL without a path. An invalid URL would make obstore panic."""
     url = _matching(_SERVER_URL)(value)
     if urlsplit(url).port == 0:  # `port` raises ValueError itself if it is too large
         raise ValueError("has an invalid port")
@@ -40,7 +40,7 @@ def _parse_endpoint(value: str) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class Settings(EtcdSettings):
-    """Backup's settings. The volume at `snapshots_dir` may be missing, full or hanging at any time."""
+    """The backup service's settings. The volume at `snapshots_dir` may be missing, full or hanging at any time."""
 
     namespace: str = variable("MY_POD_NAMESPACE", str, "the namespace of this pod, for commands in messages", "")
     snapshots_dir: Path = variable(
@@ -79,7 +79,10 @@ class Settings(EtcdSettings):
     )
 
     def __post_init__(self) -> None:
-        """Raise SettingsError if a bucket lacks a setting. Without keys, obstore would ask the node for its own."""
+        """Raise SettingsError if a bucket is configured but a required setting is missing.
+
+        Without an access key, obstore would fall back to the node's credentials.
+        """
         required = {
             "OFFSITE_ACCESS_KEY_ID": self.offsite_access_key_id,
             "OFFSITE_SECRET_ACCESS_KEY": self.offsite_secret_access_key,

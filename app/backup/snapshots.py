@@ -1,4 +1,4 @@
-"""The snapshots on the volume. Each is a file with a JSON description next to it, which is written last."""
+"""The snapshots on the volume. Each consists of a database file and a JSON description, which is written last."""
 
 import json
 import os
@@ -17,16 +17,17 @@ from service import files
 
 _SNAPSHOT_NAME = re.compile(r"(snapshot|restore)-E[0-9]{6,}-R[0-9]{20}-[0-9]{8}T[0-9]{6}Z-[0-9a-f]{4}")
 
-# How many snapshots are kept: the newest ones, and one for each hour of a day and each day of a week. While less than a
-# quarter of the volume is free, each cleanup deletes the oldest one, but never the newest two. Uploads are kept for a
-# day.
+# The retention policy. Keep the newest snapshots, plus one per hour for a day and one per day for a week. While less
+# than a quarter of the volume is free, each cleanup also deletes the oldest snapshot, but never the newest two.
+# Uploaded snapshots are kept for a day.
 _KEPT_NEWEST = 12
 _KEPT_PERIODS = {"%F %H": timedelta(days=1), "%F": timedelta(days=7)}
 _MIN_KEPT = 2
 _UPLOAD_LIFETIME = timedelta(days=1)
 MIN_FREE_SHARE = 0.25
 
-# Lists the clusters that this deployment has had. Snapshots of other clusters were put on the volume by hand.
+# This file lists the etcd clusters that this deployment has run. A snapshot from any other cluster must have been
+# copied to the volume manually.
 _CLUSTERS_FILE = "epochs.json"
 
 
@@ -36,17 +37,17 @@ class Snapshot:
     time: datetime
     reason: str  # schedule, request, down, stop, epoch, log, upload or offsite; earlier versions had restore, too
     epoch: int
-    cluster: int  # etcd's ID, or 0 if the snapshot was taken elsewhere
-    revision: int  # the newest one in the file
-    count: int  # of the counter without a name
+    cluster: int  # the etcd cluster ID, or 0 if the snapshot was taken elsewhere
+    revision: int  # the newest revision in the file
+    count: int  # the total of the unnamed counter
     size: int
     sha256: str
-    named_counters: int | None = None  # None in descriptions of earlier versions
-    named_sum: int | None = None  # of the named counters' totals
+    named_counters: int | None = None  # None if an earlier version wrote the description
+    named_sum: int | None = None  # the sum of the named counters' totals
 
     @property
     def is_own(self) -> bool:
-        """Whether this deployment was ever in this state: not if the file is an upload, or was made for a restore."""
+        """Whether this deployment took the snapshot. False for uploads and for files that were built for a restore."""
         return self.cluster != 0 and self.reason != "upload"
 
     @property
@@ -61,8 +62,8 @@ class Snapshots:
 
     Attributes:
         usable: The snapshots that can be restored, by name.
-        unusable: The reasons why others can't be restored, by name.
-        needed: The name of a snapshot that is kept, however old it is, because an epoch is to begin from it.
+        unusable: The reason why each other snapshot can't be restored, by name.
+        needed: The name of a snapshot to keep regardless of its age, because a new epoch will start from it.
         verified: The names of snapshots that were verified since the program started.
     """
 
@@ -72,20 +73,20 @@ class Snapshots:
         self.unusable: Mapping[str, str] = {}
         self.needed = ""
         self.verified: set[str] = set()
-        self._clusters: dict[int, int] = {}  # the epochs of this deployment's clusters, by etcd's ID
+        self._clusters: dict[int, int] = {}  # the epoch of each of this deployment's clusters, by cluster ID
         self._clusters_lock = threading.Lock()
 
     def reload(self) -> None:
-        """List the snapshots again. Files that are cut off or belong to another deployment are unusable.
+        """List the snapshots again. Files that are truncated or belong to another deployment are unusable.
 
-        This reads only the descriptions. To read the snapshots, too, takes a minute if there are many.
+        Only the descriptions are read. Reading the snapshots themselves takes a minute if there are many.
         """
         # If the list of clusters is damaged, all snapshots count as this deployment's.
         with self._clusters_lock, suppress(FileNotFoundError, ValueError, KeyError, TypeError):
             clusters = json.loads((self.folder / _CLUSTERS_FILE).read_text(encoding="utf-8"))["epochs"]
             self._clusters = {int(one["cluster"], 16): int(one["epoch"]) for one in clusters}
         usable, unusable = {}, {}
-        for path in self.folder.iterdir():  # on a failing volume, `glob` would find nothing
+        for path in self.folder.iterdir():  # not `glob`, which would hide the errors of a failing volume
             name = path.stem
             if path.suffix != ".json":
                 continue
@@ -108,11 +109,11 @@ class Snapshots:
         return sorted(one.revision for one in self.usable.values() if one.cluster == cluster)
 
     def epochs(self) -> dict[int, int]:
-        """Return the epochs of this deployment's clusters, by etcd's ID. This does not read the volume."""
+        """Return the epoch of each of this deployment's clusters, by cluster ID. Does not read the volume."""
         return self._epochs_of_snapshots() | self._clusters
 
     def add_cluster(self, cluster: int, epoch: int) -> None:
-        """Add a cluster to this deployment's. Raises SnapshotError if it can't be one of these."""
+        """Add a cluster to this deployment's list. Raises SnapshotError if another deployment owns the volume."""
         if cluster in self._clusters:
             return
         # A new cluster of this deployment has a later epoch than all its snapshots.
@@ -126,7 +127,7 @@ class Snapshots:
         self.set_epoch(cluster, epoch)
 
     def set_epoch(self, cluster: int, epoch: int) -> None:
-        """Write a cluster into the list of this deployment's, without any check."""
+        """Store a cluster and its epoch in this deployment's cluster list, without validation."""
         with self._clusters_lock:
             clusters = {**self.epochs(), cluster: epoch}
             if clusters != self._clusters:
@@ -138,9 +139,9 @@ class Snapshots:
         return {one.cluster: one.epoch for one in self.usable.values() if one.is_own}
 
     def add(self, file: Path, reason: str, content: CountAtRevision) -> Snapshot:
-        """Copy a snapshot with this content to the volume. It is listed once the copy is complete.
+        """Copy a snapshot file, which `content` describes, to the volume. It is listed once the copy is complete.
 
-        Its time is `content.as_of`. Raises SnapshotError if its cluster can't be this deployment's.
+        The snapshot's time is `content.as_of`. Raises SnapshotError if the volume belongs to another deployment.
         """
         if content.cluster:
             self.add_cluster(content.cluster, content.epoch)
@@ -171,21 +172,21 @@ class Snapshots:
         return self.folder / f"{name}.db"
 
     def mark_unusable(self, name: str, reason: str) -> None:
-        """Stop using a snapshot, whose file is damaged."""
+        """Mark a snapshot as unusable because its file is damaged."""
         self.usable = {other: snapshot for other, snapshot in self.usable.items() if other != name}
         self.unusable = {**self.unusable, name: reason}
 
     def remove_old(self) -> None:
-        """Delete old snapshots, and incomplete ones. No snapshot may be added meanwhile.
+        """Delete old and incomplete snapshots. The caller must ensure that no snapshot is added concurrently.
 
-        Unusable snapshots stay, so that people can examine them.
+        Unusable snapshots are kept, so that operators can examine them.
         """
         volume = os.statvfs(self.folder)
         kept = _names_to_keep(
             self.usable.values(), self.needed, is_full=volume.f_bavail < MIN_FREE_SHARE * volume.f_blocks
         )
         for name in self.usable.keys() - kept:
-            # Without its description, a file is not a snapshot any more. It is deleted below.
+            # Delete the description first. The loop below then deletes the orphaned database file.
             (self.folder / f"{name}.json").unlink(missing_ok=True)
         self.usable = {name: snapshot for name, snapshot in self.usable.items() if name in kept}
         self.verified.intersection_update(kept)
@@ -195,7 +196,7 @@ class Snapshots:
                 path.unlink(missing_ok=True)
 
     def verify(self, snapshot: Snapshot) -> None:
-        """Compare a file with its SHA-256. Raises ValueError if they differ, or if only this file can't be read."""
+        """Check a snapshot's SHA-256. Raises ValueError on a mismatch, or if the volume works but the file doesn't."""
         with self._blame_file():
             sha256 = files.sha256(self.path(snapshot.name))
         if sha256 != snapshot.sha256:
@@ -204,7 +205,7 @@ class Snapshots:
 
     @contextmanager
     def _blame_file(self) -> Iterator[None]:
-        """Raise ValueError if a file can't be read although the volume works, and OSError if the volume fails."""
+        """Convert an OSError to ValueError if the volume is otherwise readable. If it is not, raise OSError."""
         try:
             yield
         except OSError as error:
@@ -249,7 +250,7 @@ def _names_to_keep(snapshots: Iterable[Snapshot], needed: str, *, is_full: bool)
 
 
 def _newest_per_period(newest_first: list[Snapshot]) -> Iterator[str]:
-    """Yield the name of the newest snapshot in each hour and each day, for each cluster."""
+    """Yield the name of each cluster's newest snapshot per hour and per day."""
     for period, duration in _KEPT_PERIODS.items():
         seen = set()
         for one in newest_first:

@@ -1,7 +1,7 @@
-"""The check whether backup's volume hangs.
+"""Detection of a hanging snapshot volume.
 
-If the disk of an NFS server hangs, all work on the volume waits, without an error (`_MOUNT_OPTIONS` in
-`infra/ha_counter/resources/nfs.py` says why). So the thread that reports this must never use the volume itself.
+If the NFS server's disk hangs, all I/O on the volume blocks without an error (`_MOUNT_OPTIONS` in
+`infra/ha_counter/resources/nfs.py` says why). So the thread that reports the hang must never access the volume itself.
 """
 
 import os
@@ -11,15 +11,17 @@ from pathlib import Path
 
 from backup.problems import Problems
 
-# Seconds between two writes, and how long one may take. A busy disk can take seconds.
+# Seconds between test writes.
 _INTERVAL = 10.0
+
+# Seconds after which a test write counts as hanging. A busy disk can take several seconds.
 _MAX_DURATION = 30.0
 
 _FILE = "volume-check"
 
 
 def report_hanging_volume(volume: Path, problems: Problems, stopping: threading.Event) -> None:
-    """Write a small file every few seconds, and report a problem while that hangs. Returns when backup is stopping."""
+    """Write a small file periodically, and report a problem while a write hangs. Returns once `stopping` is set."""
     while not stopping.wait(_INTERVAL):
         is_written = threading.Event()
         threading.Thread(target=_write, args=(volume / _FILE, is_written), name=_FILE, daemon=True).start()
@@ -31,7 +33,7 @@ def report_hanging_volume(volume: Path, problems: Problems, stopping: threading.
 
 def _write(path: Path, is_written: threading.Event) -> None:
     """Write a file, and wait until it is on the disk."""
-    # A volume that returns an error does not hang. The work that gets such errors reports them.
+    # Ignore errors, because a volume that returns one is not hanging. Other operations report the errors that they get.
     with suppress(OSError), path.open("wb", buffering=0) as file:
         file.write(b"\n")
         os.fsync(file.fileno())

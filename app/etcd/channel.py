@@ -1,4 +1,4 @@
-"""gRPC channels to members, and the errors of calls on them."""
+"""gRPC channels to etcd members, and the translation of gRPC errors."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -9,25 +9,25 @@ import grpc
 from etcd.endpoints import Endpoint, url_host
 from etcd.errors import CompactedError, EtcdRefusedError, EtcdUnavailableError
 
-# Seconds. No client of the counter waits for these calls.
+# Default call timeout, in seconds. No HTTP client of the counter waits for a call that uses this default.
 CALL_TIMEOUT = 2.0
 
-# The name that all members' certificates have.
+# The DNS name that every member's certificate contains.
 _CERTIFICATE_NAME = "etcd"
 
 _OPTIONS = (
     # A transaction must never be sent twice, and gRPC can't know whether the first one was applied.
     ("grpc.enable_retries", 0),
-    # How long an attempt to connect may take, and the wait before the next one. By default, these are 20 s and up to
-    # 120 s. A member's pod may come back with another address.
+    # The connect timeout, and the backoff between connection attempts. The defaults (20 s, and up to 120 s) are too
+    # long, because a member's pod may come back with a new IP address.
     ("grpc.min_reconnect_backoff_ms", 1000),
     ("grpc.initial_reconnect_backoff_ms", 200),
     ("grpc.max_reconnect_backoff_ms", 1000),
     ("grpc.dns_min_time_between_resolutions_ms", 1000),
-    # If a member hangs, the connection is closed when a ping gets no answer for a second (ping_timeout). If packets
-    # don't reach it, the connection is closed when nothing is acknowledged for a second (keepalive_timeout, which gRPC
-    # uses as TCP_USER_TIMEOUT). etcd closes connections whose pings arrive less than 5 s apart, so there is a second to
-    # spare for pings that are delayed. By default, gRPC sends only one ping a minute on a watch without events.
+    # Close the connection if a member hangs and a ping goes unanswered for a second (ping_timeout), or if packets are
+    # lost and nothing is acknowledged for a second (keepalive_timeout, which gRPC uses as TCP_USER_TIMEOUT). etcd
+    # closes connections whose pings arrive less than 5 s apart, so the 6 s interval leaves a second for delayed pings.
+    # By default, gRPC would send only one ping a minute on an idle watch (max_pings_without_data).
     ("grpc.keepalive_time_ms", 6000),
     ("grpc.http2.max_pings_without_data", 0),
     ("grpc.keepalive_timeout_ms", 1000),
@@ -37,13 +37,13 @@ _OPTIONS = (
     # Each channel gets its own connections. By default, all channels of a process share them, and a new channel gets a
     # broken connection again as long as any other channel has it.
     ("grpc.use_local_subchannel_pool", 1),
-    # Proxies from the environment are for other traffic.
+    # Ignore proxy environment variables, which are meant for traffic that leaves the cluster.
     ("grpc.enable_http_proxy", 0),
 )
 
-# With these statuses, etcd has not applied the request. After any other, the outcome is unknown. This includes a full
-# database (RESOURCE_EXHAUSTED): etcd applies the transaction that fills it, but answers it with this error all the same
-# (quotaApplierV3 in its source).
+# These status codes mean that etcd has not applied the request. After any other code, the outcome is unknown. That
+# includes a full database (RESOURCE_EXHAUSTED), because etcd applies the transaction that fills the database and still
+# returns this error (quotaApplierV3 in etcd's source).
 _REFUSAL_CODES = {
     grpc.StatusCode.INVALID_ARGUMENT,
     grpc.StatusCode.FAILED_PRECONDITION,
@@ -52,10 +52,11 @@ _REFUSAL_CODES = {
     grpc.StatusCode.UNAUTHENTICATED,
 }
 
-# etcd's error if its users changed while it looked up the caller. It has done nothing, so the call is repeated.
+# etcd returns this error if its users changed while it was authenticating the caller. The request was not applied, so
+# the call is retried.
 _AUTH_CHANGED = "revision of auth store is old"
 
-# A learner's refusal. Another member would accept the same request.
+# The error from a learner, which serves few requests. A voting member would accept the same request.
 _LEARNER_REFUSAL = "not supported for learner"
 
 
@@ -72,9 +73,10 @@ def open_channel(endpoint: Endpoint) -> grpc.Channel:
 
 
 def call(method: Any, request: Any, timeout: float = CALL_TIMEOUT) -> Any:  # noqa: ANN401  # untyped stubs
-    """Call a method of the stubs.
+    """Call a gRPC stub method.
 
-    Raises EtcdUnavailableError if there is no answer within `timeout` seconds, and EtcdRefusedError if etcd refuses.
+    Raises EtcdUnavailableError if there is no response within `timeout` seconds, and EtcdRefusedError if etcd rejects
+    the request.
     """
     while True:
         try:
@@ -87,7 +89,7 @@ def call(method: Any, request: Any, timeout: float = CALL_TIMEOUT) -> Any:  # no
 
 @contextmanager
 def translate_errors() -> Iterator[None]:
-    """Raise the errors of `errors.py` instead of gRPC's."""
+    """Convert gRPC's exceptions to the exceptions in `errors.py`."""
     try:
         yield
     except ValueError as error:  # raised by gRPC if the channel is closed

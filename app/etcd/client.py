@@ -1,10 +1,10 @@
-"""A client of the whole cluster, which calls one member, and moves to the next one when a call fails.
+"""A client for the whole etcd cluster. It calls one member, and fails over to the next member when a call fails.
 
-Any member accepts a transaction, but only the leader can commit it; the others forward it. So `status`, which programs
-call every few seconds, moves the client to the leader.
+Any member accepts a transaction, but followers have to forward it to the leader. To avoid that hop, `status`, which
+programs call every few seconds, reconnects the client to the leader.
 
-Messages and stubs are those of the package aetcd. Its client is not used, because it is for asyncio,
-and has only one address.
+The protobuf messages and gRPC stubs come from the aetcd package. aetcd's own client is not used, because it requires
+asyncio and supports only one endpoint.
 """
 
 import logging
@@ -23,27 +23,27 @@ from etcd.status import Status
 
 _log = logging.getLogger(__name__)
 
-# Seconds. A call takes milliseconds, or tenths of a second on a busy machine. If it takes longer, the member hangs or
-# has no leader, and the next call goes to another member. When a leader is lost, so are the requests that were
-# forwarded to it. An election takes 1 to 2 s, so after two such calls there nearly always is a new leader.
+# Call timeout, in seconds. A call normally takes milliseconds, or tenths of a second on a busy machine. If it takes
+# longer, the member hangs or has no leader, and the next call goes to another member. Requests that were forwarded to a
+# lost leader are lost too. An election takes 1 to 2 s, so after two timeouts there is nearly always a new leader.
 CALL_TIMEOUT = 0.8
 
 
 class EtcdClient(MemberClient):
-    """Every call ends within CALL_TIMEOUT. A request that may have been applied is never sent again."""
+    """A client whose default timeout is CALL_TIMEOUT. It never retries a request that may have been applied."""
 
     def __init__(
         self, endpoints: Sequence[Endpoint], program: str = "", registry: CollectorRegistry | None = None
     ) -> None:
-        """`registry` gets the metrics. Their names begin with `program`."""
-        # Each client starts with a random member, so that they share the load.
+        """Register the client's metrics in `registry`, with `program` as the prefix of their names."""
+        # Each client starts with a random member, to spread the load across the members.
         super().__init__(*random.sample(endpoints, k=len(endpoints)), timeout=CALL_TIMEOUT)
         self._last_answering_index: int | None = None
         self._is_unavailable = False
         self._failures = Counter(
             f"{program}_etcd_failures", "Calls that etcd refused or did not answer.", ["reason"], registry=registry
         )
-        self._failures.labels("certificate")  # the series begins at 0, so that an alert sees the first failure, too
+        self._failures.labels("certificate")  # initialize to 0, so that alerts also see the first failure
         self._failovers = Counter(
             f"{program}_etcd_failovers", "Times that calls moved to another member of etcd.", registry=registry
         )
@@ -80,7 +80,7 @@ class EtcdClient(MemberClient):
 
 
 def _failure_reason(error: Exception) -> str:
-    """Return the metric's label for an error: "certificate", "closed", or gRPC's status in lower case."""
+    """Return the `reason` label for an error: "certificate", "closed", or gRPC's status in lower case."""
     if "CERTIFICATE_VERIFY_FAILED" in str(error):
         return "certificate"
     return error.__cause__.code().name.lower() if isinstance(error.__cause__, grpc.RpcError) else "closed"

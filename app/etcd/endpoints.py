@@ -1,4 +1,4 @@
-"""The addresses at which members serve their clients."""
+"""The client endpoints of the etcd members."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
@@ -14,9 +14,9 @@ _Settings = TypeVar("_Settings", bound="EtcdSettings")
 
 @dataclass(frozen=True)
 class Endpoint:
-    """The address at which one member serves its clients: a host name or IP address, and a TCP port.
+    """One member's client endpoint: a host name or IP address, and a TCP port.
 
-    `identity` has the certificate with which this process connects. It is None without TLS.
+    `identity` holds this process's client certificate. It is None without TLS.
     """
 
     host: str
@@ -30,7 +30,7 @@ def url_host(host: str) -> str:
 
 
 def parse_endpoints(endpoint_urls: str) -> tuple[Endpoint, ...]:
-    """Parse URLs that are separated by commas. Raises ValueError with a text like "has 'etcd0'"."""
+    """Parse comma-separated URLs. Raises ValueError with a message like "has 'etcd0'"."""
     endpoints = []
     for url in (urlsplit(each.strip()) for each in endpoint_urls.split(",")):
         if not (url.hostname and url.port):
@@ -54,9 +54,9 @@ class EtcdSettings(program.ServerSettings):
 
 
 def read_settings(settings: type[_Settings], environment: Mapping[str, str]) -> _Settings:
-    """Return a program's settings, with its identity in each endpoint.
+    """Parse a program's settings, and attach its TLS identity to each endpoint.
 
-    Raises SettingsError, also if the endpoints have TLS and the program does not, or the other way round.
+    Raises SettingsError if a variable is invalid, or if the endpoints' URL scheme does not match TLS_DIR.
     """
     parsed, endpoint_urls = parse_environment(settings, environment), environment[_ENDPOINTS]
     if endpoint_urls.startswith("https:") != (parsed.identity is not None):

@@ -1,16 +1,16 @@
-"""The errors of calls to etcd."""
+"""Exceptions raised by calls to etcd."""
 
 
 class EtcdError(Exception):
-    """The base of all errors in this module. The text gives the reason, for the log."""
+    """The base class of all exceptions in this module. The message gives the reason, and is meant for logs."""
 
 
 class EtcdUnavailableError(EtcdError):
-    """etcd did not answer. A transaction may have been applied, or may still be."""
+    """etcd did not respond. A transaction may have been applied, or may still be applied later."""
 
 
 class EtcdRefusedError(EtcdError):
-    """etcd refused the request, which was not applied, and will not be. The text is etcd's own."""
+    """etcd rejected the request, so it was not applied and never will be. The message comes from etcd."""
 
 
 class CompactedError(EtcdRefusedError):
@@ -18,7 +18,7 @@ class CompactedError(EtcdRefusedError):
 
 
 class UnreadableKeyError(EtcdError):
-    """etcd has a value that the counter did not write. The text names it, and its key."""
+    """An etcd key has a value that the counter did not write. The message names the key and the value."""
 
     def __init__(self, key: bytes, value: bytes) -> None:
         super().__init__(f"the key {key!r} has the value {value!r}, which the counter did not write")

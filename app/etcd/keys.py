@@ -24,14 +24,14 @@ VIEW_PREFIX = b"v/"
 AGES = b"ages"
 EPOCH = b"epoch"
 
-# All that replicas watch: results, totals, views and receipts.
+# The key range that replicas watch. It covers results, totals, views and receipts.
 WATCHED_RANGE = (b"k", b"x")
 
-# Bytes of a hash. With its prefix, a key has 16 bytes. With 17, Go would allocate 8 more in a member's memory. Among
-# ten million keys, two have the same hash with a probability of 10^-22.
+# The hash length, in bytes. With its prefix, an etcd key is then 16 bytes long. For a 17-byte key, Go would allocate 8
+# more bytes in a member's memory. With ten million keys, the probability of a hash collision is 10^-22.
 _HASH_BYTES = 15
 
-_MAX_DIGITS = 1000  # of a total; Python parses at most 4300 by default
+_MAX_DIGITS = 1000  # the longest valid total; by default, Python parses at most 4300 digits
 
 # The result of an increment whose value is unknown.
 UNKNOWN_RESULT = b"?"
@@ -42,25 +42,25 @@ def total_key(name: str) -> bytes:
 
 
 def counter_name(key: bytes) -> str:
-    """Return the name of the counter whose total this key has."""
+    """Return the counter name in a total's etcd key."""
     return key.removeprefix(TOTAL_PREFIX).decode(errors="replace")
 
 
 def result_key(name: str, key: str) -> bytes:
-    """Return the key of a result. An Idempotency-Key belongs to its counter."""
+    """Return the etcd key that stores an Idempotency-Key's result. Idempotency keys are scoped to their counter."""
     scoped_key = f"{name}/{key}" if name else key
     return RESULT_PREFIX + hashlib.sha256(scoped_key.encode()).digest()[:_HASH_BYTES]
 
 
 def encode_result(value: int, by: int) -> bytes:
-    """Return the result of an increment by `by` that got this value."""
+    """Encode the result of an increment that added `by` and returned `value`."""
     return b"%d" % value if by == 1 else b"%d %d" % (value, by)
 
 
 def parse_total(value: bytes) -> int | None:
-    """Return a counter's total, or None if the value is invalid, which only a person can have written.
+    """Return a counter's total, or None if the value is invalid. Only a manual edit can produce an invalid value.
 
-    Spaces around it are allowed, because `echo 5 | etcdctl put n/x` stores a newline.
+    Surrounding whitespace is allowed, because `echo 5 | etcdctl put n/x` stores a newline.
     """
     return int(value) if value.strip().isdigit() and len(value) <= _MAX_DIGITS else None
 
@@ -71,13 +71,13 @@ def first_number(value: bytes) -> int:
 
 
 def repair_hint(name: str) -> str:
-    """Return the sentence that tells people how to repair a counter whose total is invalid."""
+    """Return the sentence that tells operators how to repair a counter whose total is invalid."""
     key = total_key(name).decode()
     return f"etcd's key {key} must be a whole number: run `kubectl exec etcd-0 -- etcdctl put {key} N` to set it to N."
 
 
 def epoch_in(value: bytes) -> Epoch:
-    """Return the epoch that a value of the key EPOCH describes. Raises UnreadableKeyError."""
+    """Parse the value of the etcd key `epoch`. Raises UnreadableKeyError."""
     try:
         return parse_epoch(value)
     except ValueError:
@@ -85,7 +85,7 @@ def epoch_in(value: bytes) -> Epoch:
 
 
 def parse_numbers(key: bytes, value: bytes) -> list[int]:
-    """Return the numbers in a value, which spaces separate. Raises UnreadableKeyError."""
+    """Return the space-separated numbers in a value. Raises UnreadableKeyError."""
     words = value.split(b" ")
     if not all(word.isdigit() for word in words):
         raise UnreadableKeyError(key, value)

@@ -1,4 +1,4 @@
-"""A client of etcd's members."""
+"""A client for individual etcd members."""
 
 import threading
 from collections.abc import Iterator
@@ -16,17 +16,18 @@ from etcd.status import Status, parse_status
 from etcd.watch import ALL_KEYS, KeyRange, Watch
 from service.epochs import FIRST_EPOCH, Epoch, new_count_epoch
 
-# Seconds, for calls that do much work in etcd.
+# Timeout, in seconds, for slow calls: snapshots, defragmentation and compaction.
 _LONG_TIMEOUT = 600.0
 
 
 class MemberClient:
-    """Calls a member. With several endpoints, it moves to the next one when a call fails. Safe for use by many threads.
+    """A client for one member at a time. It fails over to the next endpoint, if any, when a call fails. Thread-safe.
 
-    Every method raises EtcdUnavailableError if the member does not answer, and EtcdRefusedError if it refuses.
+    Every method raises EtcdUnavailableError if the member does not respond, and EtcdRefusedError if the member rejects
+    the request.
 
     Attributes:
-        auth: The stub for etcd's users.
+        auth: The stub for etcd's Auth API, which manages users and roles.
         maintenance: The stub for maintenance calls that have no method here.
     """
 
@@ -34,14 +35,14 @@ class MemberClient:
     maintenance: rpc.MaintenanceStub
 
     def __init__(self, *endpoints: Endpoint, timeout: float = CALL_TIMEOUT) -> None:
-        """`timeout` is the maximum duration of a call in seconds. Some calls have a longer one."""
+        """`timeout` is the maximum duration of a call in seconds. Slow calls use `_LONG_TIMEOUT` instead."""
         self._endpoints = endpoints
         self._timeout = timeout
         self._channel_lock = threading.Lock()
         self._connect(0)
 
     def _connect(self, index: int) -> None:
-        # gRPC crashes if a stub is created on a closed channel. So create them all while no thread can close it.
+        # gRPC crashes if a stub is created on a closed channel, so create all stubs under the lock that `close` takes.
         with self._channel_lock:
             self._endpoint_index = index % len(self._endpoints)
             self._channel = channel = open_channel(self._endpoints[self._endpoint_index])
@@ -66,14 +67,14 @@ class MemberClient:
         return parse_status(self._call(self.maintenance.Status, rpc.StatusRequest()))
 
     def members(self) -> rpc.MemberListResponse:
-        """Return the cluster's members, learners included, as a quorum lists them."""
+        """Return the cluster's members, including learners, from a linearizable read."""
         return self._call(self._cluster.MemberList, rpc.MemberListRequest(linearizable=True))
 
     def add_learner(self, peer_url: str) -> None:
         self._call(self._cluster.MemberAdd, rpc.MemberAddRequest(peerURLs=[peer_url], isLearner=True))
 
     def promote(self, member: int) -> None:
-        """Let the learner with this ID vote."""
+        """Promote the learner with this ID to a voting member."""
         self._call(self._cluster.MemberPromote, rpc.MemberPromoteRequest(ID=member))
 
     def remove(self, member: int) -> None:
@@ -81,30 +82,33 @@ class MemberClient:
         self._call(self._cluster.MemberRemove, rpc.MemberRemoveRequest(ID=member))
 
     def move_leader(self, member: int) -> None:
-        """Make the member with this ID the leader. Only the present leader accepts this call."""
+        """Make the member with this ID the leader. Only the current leader accepts this call."""
         self._call(self.maintenance.MoveLeader, rpc.MoveLeaderRequest(targetID=member))
 
     def begin_downgrade(self, version: str) -> None:
-        """Make etcd convert its data for an older version, which takes seconds, and keep them readable for it."""
+        """Enable downgrade mode, in which etcd converts its data for an older `version` and keeps it compatible.
+
+        The conversion takes seconds.
+        """
         self._call(
             self.maintenance.Downgrade, rpc.DowngradeRequest(action=rpc.DowngradeRequest.ENABLE, version=version)
         )
 
     def end_downgrade(self) -> None:
         """End the downgrade, so that members can join again."""
-        with suppress(EtcdRefusedError):  # there was none
+        with suppress(EtcdRefusedError):  # no downgrade was in progress
             self._call(self.maintenance.Downgrade, rpc.DowngradeRequest(action=rpc.DowngradeRequest.CANCEL))
 
     def transact(self, request: rpc.TxnRequest) -> rpc.TxnResponse:
-        """Apply a transaction. After EtcdUnavailableError it may have been applied, or may still be."""
+        """Apply a transaction. After EtcdUnavailableError, it may have been applied, or may still be applied later."""
         return self._call(self._kv.Txn, request)
 
     def read(self, request: rpc.RangeRequest) -> rpc.RangeResponse:
-        """Read keys: linearizably, unless the request says otherwise."""
+        """Read keys. The read is linearizable unless the request says otherwise."""
         return self._call(self._kv.Range, request)
 
     def epoch(self) -> int:
-        """Return the number in the key `epoch`. Raises UnreadableKeyError, too."""
+        """Return the number in the key `epoch`. Also raises UnreadableKeyError."""
         pairs = self.read(rpc.RangeRequest(key=keys.EPOCH)).kvs
         return keys.epoch_in(pairs[0].value).number if pairs else FIRST_EPOCH
 
@@ -114,7 +118,7 @@ class MemberClient:
         self.transact(rpc.TxnRequest(compare=[unchanged(keys.EPOCH, 0)], success=[write]))
 
     def grant_lease(self, seconds: int) -> int:
-        """Return the ID of a new lease, which ends unless it is kept alive."""
+        """Return the ID of a new lease, which expires unless it is kept alive."""
         return int(self._call(self._lease.LeaseGrant, rpc.LeaseGrantRequest(TTL=seconds)).ID)
 
     def keep_alive(self, lease: int) -> None:
@@ -127,15 +131,15 @@ class MemberClient:
             raise EtcdUnavailableError("the stream ended without an answer")
 
     def revoke_lease(self, lease: int) -> None:
-        """End a lease and delete its keys."""
+        """Revoke a lease and delete its keys."""
         self._call(self._lease.LeaseRevoke, rpc.LeaseRevokeRequest(ID=lease))
 
     def watch(self, start: int, cluster: int, keys: KeyRange = ALL_KEYS) -> Watch:
-        """Return a watch on some keys, from revision `start` on. `cluster` is etcd's ID of the one to watch."""
+        """Return a watch on a key range, starting at revision `start`. `cluster` is the expected etcd cluster ID."""
         return Watch(self._watch.Watch, start, cluster, keys)
 
     def snapshot(self) -> Iterator[bytes]:
-        """Yield the member's database in parts. Its SHA-256 follows at the end."""
+        """Yield the member's database in chunks, followed by its SHA-256."""
         with translate_errors():
             for part in self.maintenance.Snapshot(rpc.SnapshotRequest(), timeout=_LONG_TIMEOUT):
                 yield part.blob
@@ -146,9 +150,9 @@ class MemberClient:
         self._call(self.maintenance.Alarm, request)
 
     def defragment(self) -> None:
-        """Shrink the database's file to what is in use.
+        """Shrink the database file to the size that is in use.
 
-        Meanwhile the member answers hardly any request: for 4.4 s with 400 MB in use (measured).
+        The member serves almost no requests while it defragments. That took 4.4 s with 400 MB in use.
         """
         self._call(self.maintenance.Defragment, rpc.DefragmentRequest(), _LONG_TIMEOUT)
 
@@ -157,10 +161,10 @@ class MemberClient:
         self._call(self._kv.Compact, rpc.CompactionRequest(revision=revision, physical=True), _LONG_TIMEOUT)
 
     def _call(self, method: Any, request: Any, timeout: float | None = None) -> Any:  # noqa: ANN401  # untyped stubs
-        """Call a method of the stubs.
+        """Call a gRPC stub method, and switch to a new channel if the member is unavailable.
 
-        gRPC connects only while a call waits, but calls fail at once on a channel that could not connect. So after a
-        failure, the next call gets a new channel. The old channel stays open while other threads use it.
+        gRPC connects only while a call is waiting, but calls fail immediately on a channel that could not connect. So
+        after a failure, the next call gets a new channel. The old channel stays open while other threads use it.
         """
         channel = self._channel
         try:

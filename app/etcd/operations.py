@@ -1,10 +1,10 @@
-"""The parts of etcd's transactions: comparisons, and operations that are done if these hold."""
+"""Building blocks of etcd transactions: comparisons, and the operations that run if the comparisons succeed."""
 
 from aetcd.rpc import Compare, RangeRequest, RequestOp
 
 
 def unchanged(key: bytes, revision: int) -> Compare:
-    """Return the condition that the key was last written at this revision, or for 0, that it does not exist."""
+    """Return the condition that the key was last written at `revision`. Revision 0 means that it does not exist."""
     return Compare(key=key, target=Compare.MOD, result=Compare.EQUAL, mod_revision=revision)
 
 
@@ -50,5 +50,5 @@ def prefix_request(prefix: bytes, revision: int = 0) -> RangeRequest:
 
 
 def _end(prefix: bytes) -> bytes:
-    """Return the first key after all with this prefix."""
+    """Return the exclusive end of the key range with this prefix."""
     return prefix[:-1] + bytes([prefix[-1] + 1])

@@ -9,14 +9,15 @@ from google.protobuf.unknown_fields import UnknownFieldSet
 
 from service import versions
 
-# Fields that etcd 3.6 has added, by their numbers in StatusResponse (api/etcdserverpb/rpc.proto). The stubs lack them.
+# Numbers of the StatusResponse fields that etcd 3.6 added (api/etcdserverpb/rpc.proto). aetcd's stubs lack these
+# fields.
 _STORAGE_VERSION = 11
 _QUOTA = 12
 
-# Entries of the Raft log that a member may lack and still be in sync.
+# The number of Raft log entries that a member may lag behind and still count as in sync.
 _MAX_RAFT_LAG = 5000
 
-# An alarm in the status' list of errors. Without an ID, it concerns no particular member.
+# Matches an alarm in the status response's `errors`. An alarm without a member ID concerns no particular member.
 _ALARM_PATTERN = re.compile(r"(?:memberID:([0-9]+)\s+)?alarm:(\w+)")
 
 
@@ -25,7 +26,7 @@ class Sizes:
     """Sizes of one member's database, in bytes.
 
     Attributes:
-        file: The size of its file. etcd compares this with the quota.
+        file: The size of the database file. etcd compares this with the quota.
         in_use: The size of the file without its free pages.
         quota: The limit beyond which etcd accepts no more writes, or 0 if the member does not report it.
     """
@@ -40,13 +41,13 @@ class Status:
     """The status that a member reports.
 
     Attributes:
-        leader: The leader's ID, or 0 if the member knows none.
+        leader: The leader's ID, or 0 if the member has no leader.
         revision: The newest revision that the member has.
         raft_index: The index of the newest entry in the Raft log that the member knows to be committed.
         is_learner: Whether the member is a learner, which does not vote.
-        corrupt: The IDs of members with an alarm CORRUPT. Their data differ from the others'. 0 stands for an unknown
-            member.
-        no_space: The IDs of members with an alarm NOSPACE. Their database is full. Until the alarm is cleared, no
+        corrupt: The IDs of members with a CORRUPT alarm, whose data differs from the other members' data. 0 stands for
+            an unknown member.
+        no_space: The IDs of members with a NOSPACE alarm, whose database is full. Until the alarm is cleared, no
             member accepts writes.
         min_etcd_version: The oldest version of etcd that can read the member's data, such as (3, 6), or () if the
             member does not report it.
@@ -68,9 +69,10 @@ class Status:
         return self.leader == self.member
 
     def is_in_sync(self, statuses: Iterable["Status"]) -> bool:
-        """Return whether the member has nearly all that these members of its cluster have.
+        """Return whether this member is at most `_MAX_RAFT_LAG` entries behind each of the given members.
 
-        Each epoch is a cluster of its own. A member that comes back from an earlier one may have a far higher index.
+        Members of other clusters are ignored. Each epoch is a separate cluster, and a member that returns from an
+        earlier epoch may have a much higher Raft index.
         """
         return all(
             each.raft_index - self.raft_index <= _MAX_RAFT_LAG for each in statuses if each.cluster == self.cluster

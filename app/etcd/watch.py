@@ -1,4 +1,4 @@
-"""A watch on one member, which yields all changes from a revision on."""
+"""A watch on one member, which yields all changes starting at a given revision."""
 
 import threading
 from collections.abc import Callable, Iterator
@@ -14,10 +14,10 @@ from aetcd.rpc import Event
 from etcd.channel import translate_errors
 from etcd.errors import CompactedError, EtcdUnavailableError
 
-# Seconds to wait before each watch, so that one response has several revisions.
+# Seconds to wait before opening each watch, so that one response contains several revisions.
 WATCH_INTERVAL = 0.1
 
-# The first key of a range, and the first key after it.
+# A key range as (start, end), where the end is exclusive.
 KeyRange = tuple[bytes, bytes]
 
 ALL_KEYS: KeyRange = (b"\0", b"\0")
@@ -25,24 +25,24 @@ ALL_KEYS: KeyRange = (b"\0", b"\0")
 
 @dataclass(frozen=True)
 class Revision:
-    """All that one revision changed, in the order of its operations."""
+    """The changes of one revision, in the order of its operations."""
 
     number: int
     events: list[Event]
 
 
 class Watch:
-    """A watch on some keys. One thread iterates over it; another one may call `close`.
+    """A watch on a key range. One thread iterates over it, and another thread may call `close`.
 
     Every revision of etcd changes some key, so with ALL_KEYS there is no gap between the revisions.
 
-    An open watch gets each revision in a message of its own. This costs the member and this process far more than one
-    message with many revisions. So each watch ends after one message, and the next one begins a moment later. The
-    member then sends all revisions since the last one in a single message.
+    A long-lived gRPC watch receives each revision in a separate message, which costs the member and this process far
+    more than one message with many revisions. So this class cancels the gRPC watch after one message, and opens a new
+    one a moment later. The member then sends all revisions since the last message in a single message.
     """
 
     def __init__(self, watch: Callable[..., Any], start: int, cluster: int, keys: KeyRange = ALL_KEYS) -> None:
-        """`watch` is a method of the member's stub. For the other parameters, see `MemberClient.watch`."""
+        """`watch` is the gRPC stub's Watch method. For the other parameters, see `MemberClient.watch`."""
         self._watch = watch
         self._keys = keys
         self._cluster = cluster
@@ -53,8 +53,8 @@ class Watch:
     def __iter__(self) -> Iterator[Revision]:
         """Yield revisions.
 
-        Raises CompactedError if the member no longer has all of them, and EtcdUnavailableError if the watch ends for
-        another reason.
+        Raises CompactedError if the member has compacted the next revision, and EtcdUnavailableError if the watch ends
+        for another reason.
         """
         while not self._closing.wait(WATCH_INTERVAL):
             with translate_errors():
@@ -68,9 +68,9 @@ class Watch:
             self._responses.cancel()
 
     def _watch_once(self) -> Iterator[Revision]:
-        """Yield the revisions in the next message that has any."""
+        """Open a gRPC watch, and yield the revisions in its first message that contains events."""
         create = rpc.WatchCreateRequest(key=self._keys[0], range_end=self._keys[1], start_revision=self._next_revision)
-        # With `hasleader`, the member ends the watch when it knows no leader.
+        # With `hasleader`, the member ends the watch when it has no leader.
         request = rpc.WatchRequest(create_request=create)
         watch = self._watch(iter([request]), metadata=(("hasleader", "true"),))
         self._responses = watch

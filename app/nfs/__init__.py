@@ -1,4 +1,4 @@
-"""The NFS server that stores the snapshots: the start of nfs-ganesha, and its probe.
+"""The NFS server that stores the snapshots: a launcher and a probe for nfs-ganesha.
 
-The package `backup` decides which files the server has.
+The `backup` package manages the files on the server.
 """

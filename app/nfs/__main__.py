@@ -1,4 +1,4 @@
-"""The entry point of the NFS server's container: `python -m nfs` prepares the volume, then becomes nfs-ganesha."""
+"""The entry point of the NFS server's container: `python -m nfs` prepares the volume, then execs nfs-ganesha."""
 
 import os
 import sys
@@ -27,7 +27,7 @@ def prepare(volume: Path) -> None:
 if __name__ == "__main__":
     try:
         prepare(_VOLUME)
-        # nfs-ganesha takes the place of this process, so that it gets the signals from Kubernetes.
+        # Replace this process with nfs-ganesha, so that the server receives the signals from Kubernetes.
         os.execv(_COMMAND[0], [*_COMMAND, "-f", str(Path(__file__).with_name("ganesha.conf"))])
     except OSError as error:
         sys.exit(f"the NFS server can't be started: {error}")

@@ -1,8 +1,8 @@
 """The NFS server's probe: `python -m nfs.probe` reads a file from the server over NFS, as a client would.
 
-An open port is not enough, because nfs-ganesha listens, and answers, even if it could not export the volume.
+A TCP probe is not enough, because nfs-ganesha listens and responds even if it could not export the volume.
 
-The probe is a single request of NFSv4.0, since that version needs no session, and can read a file without opening it.
+The probe is a single NFSv4.0 request, because that version needs no session, and can read a file without opening it.
 Sources: RFC 5531 (remote procedure calls), RFC 7530 (NFSv4.0).
 """
 
@@ -14,16 +14,17 @@ from pathlib import Path
 PROBE_FILE = ".probe"
 PROBE_CONTENT = b"served\n"
 
-_TIMEOUT = 4.0  # seconds; less than the limit of Kubernetes' probe, so that the probe can still print its error
+_TIMEOUT = 4.0  # seconds; shorter than the Kubernetes probe timeout, so that the error can still be printed
 _LAST_FRAGMENT = 1 << 31
 
-# nfs-ganesha closes new connections while it has 1024 files for them, some of which are its own. It still serves the
-# mounts that exist, and a restart would only interrupt these.
+# nfs-ganesha drops new connections once it has 1024 file descriptors open for connections, including a few of its own.
+# It still serves existing mounts, which a restart would only interrupt. So with this many connections, the probe passes
+# even if its request fails.
 _CROWD_SIZE = 1000
 
 
 def check(host: str, port: int = 2049) -> None:
-    """Read the file. Raises OSError if that fails, or if the server does not answer in time."""
+    """Read the probe file over NFS. Raises OSError if the read fails or times out."""
     call = (
         _integers(1, 0, 2, 100003, 4, 1)  # transaction 1, a call, RPC version 2, NFS, version 4, COMPOUND
         + _integers(1) + _opaque(_integers(0) + _opaque(b"probe") + _integers(0, 0, 0))  # as user 0 of machine "probe"
@@ -31,14 +32,14 @@ def check(host: str, port: int = 2049) -> None:
         + _integers(24)  # PUTROOTFH
         + _integers(15) + _opaque(b"snapshots")  # LOOKUP
         + _integers(15) + _opaque(PROBE_FILE.encode())
-        + _integers(25) + bytes(16) + _integers(0, 0, len(PROBE_CONTENT))  # READ without opening it, from 0 on
+        + _integers(25) + bytes(16) + _integers(0, 0, len(PROBE_CONTENT))  # READ from offset 0, without OPEN
     )  # fmt: skip
     with socket.create_connection((host, port), _TIMEOUT) as connection, connection.makefile("rb") as stream:
         connection.sendall(_integers(_LAST_FRAGMENT | len(call)) + call)
         size = int.from_bytes(stream.read(4), "big") & ~_LAST_FRAGMENT
         reply = stream.read(size)
     if not reply.endswith(_opaque(PROBE_CONTENT)):
-        # NFS' own status follows after six integers of RPC. For example, 2 means that there is no such file.
+        # The NFS status follows six integers of RPC header. For example, status 2 means that the file does not exist.
         raise OSError(
             f"/snapshots/{PROBE_FILE} can't be read: NFS status {int.from_bytes(reply[24:28], 'big')}, {reply.hex()}"
         )

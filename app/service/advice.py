@@ -1,17 +1,17 @@
-"""The commands that messages suggest. They are in backticks, and operators run them as printed."""
+"""Completion of the commands that messages suggest. The commands are in backticks, and operators run them verbatim."""
 
 import re
 from collections.abc import Mapping
 from shlex import quote
 
-# A command up to its end, or up to the `--` after which `kubectl exec` has the arguments of another program.
+# Matches a command up to its closing backtick, or up to the `--` that starts the remote command in `kubectl exec`.
 _COMMAND = re.compile(r"`(ha-counter|kubectl) [^`]*?(?= -- |`)")
 
 
 def add_flags(message: str, flags: Mapping[str, str]) -> str:
     """Add flags such as `--namespace` to each `ha-counter` and `kubectl` command that lacks them.
 
-    Without these flags, a command acts on whichever deployment kubectl points at. Empty values are left out.
+    Without these flags, a command acts on kubectl's current context and namespace. Flags with empty values are omitted.
     """
 
     def complete(command: re.Match[str]) -> str:

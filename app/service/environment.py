@@ -1,4 +1,4 @@
-"""Settings from environment variables. Each variable has a rule, and all errors are reported at once."""
+"""Settings from environment variables. Each variable is validated, and all errors are reported together."""
 
 import argparse
 import math
@@ -15,7 +15,7 @@ _URL = re.compile(r"https?://[-.a-zA-Z0-9]+(:[0-9]{1,5})?", re.ASCII)
 
 
 class SettingsError(Exception):
-    """The environment is invalid. The text names every invalid variable, its value and what it must be."""
+    """The environment is invalid. The message names every invalid variable, its value and what it must be."""
 
     def __init__(self, problems: Sequence[str]) -> None:
         super().__init__("\n  ".join(["The environment is wrong:", *problems]))
@@ -27,7 +27,7 @@ def variable(name: str, parse: Callable[[str], _Value], rule: str, default: str 
     Args:
         name: The variable's name.
         parse: Converts the variable's text. Raises ValueError with a message like "is not a whole number".
-        rule: Describes valid values. Messages have it after "must be", and `--help` lists it.
+        rule: Describes valid values. Error messages print it after "must be", and `--help` lists it.
         default: The text to use if the variable is not set, or None if it must be set.
     """
     metadata = {"variable": (name, parse, rule)}
@@ -56,7 +56,7 @@ def parse_environment(settings: type[_Settings], environment: Mapping[str, str])
 
 
 def new_parser(name: str, description: str | None, settings: type) -> argparse.ArgumentParser:
-    """Return a parser for a program's command line. Its help also has a line for each environment variable."""
+    """Return a program's argument parser. Its `--help` also lists the environment variables."""
     variables = [setting.metadata["variable"] for setting in fields(settings)]
     return argparse.ArgumentParser(
         prog=name,
@@ -98,14 +98,14 @@ def parse_url(value: str) -> str:
 
 def parse_folder(value: str) -> Path:
     """Return the absolute path of a folder. Raises ValueError."""
-    # Don't check whether the folder exists, because its volume may be mounted later, or hang this process.
+    # Don't check whether the folder exists, because its volume may be mounted later, or the check may hang.
     if not value.startswith("/"):
         raise ValueError("is not an absolute path")
     return Path(value)
 
 
 def parse_log_level(value: str) -> str:
-    """Return a log level in lower case. The text may have capitals, and blanks around it. Raises ValueError."""
+    """Return a log level in lower case, ignoring the input's case and surrounding whitespace. Raises ValueError."""
     level = value.strip().lower()
     if level not in ("debug", "info", "warning", "error"):
         raise ValueError("is not a log level")

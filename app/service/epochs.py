@@ -1,4 +1,4 @@
-"""The value of etcd's key `epoch`. No other module reads or writes its words.
+"""The value of the etcd key `epoch`. Only this module parses or encodes that value.
 
 A new epoch begins whenever etcd's data are restored. Then nothing is counted until the replicas have merged the values
 that they remember (`counter/protocol/recovery.py`).
@@ -9,7 +9,7 @@ that they remember (`counter/protocol/recovery.py`).
 | `N C E R RECEIPT RECEIPT…` | recovery of the count: the data are of epoch E, up to revision R, with these receipts |
 | `N`                        | format 1 (`counter/protocol/format_1.py`): the count is complete                      |
 | `N E R`                    | format 1: recovery of the count                                                       |
-| `N C 000`                  | format 1: its replicas are to stop, so that the data can be migrated                  |
+| `N C 000`                  | format 1: its replicas must stop, so that the data can be migrated                    |
 """
 
 import time
@@ -19,15 +19,15 @@ from enum import Enum, auto
 # The epoch of a cluster that was never restored, and has no key `epoch`.
 FIRST_EPOCH = 1
 
-# Added to the revisions of the restored data with each epoch, so that no revision is used twice. That fails only if the
-# last epoch made as many revisions after its snapshot. At 1,000 per second that takes 11 days, and no snapshot is that
-# old when its epoch ends.
+# Each new epoch adds this to the revision of the restored data, so that no revision is used twice. A revision could be
+# reused only if the previous epoch wrote this many revisions after the restored snapshot. At 1,000 revisions per second
+# that takes 11 days, and no snapshot is that old when its epoch ends.
 REVISION_BUMP = 1_000_000_000
 
 _COMPLETE = "00"
 
-# Replicas of format 1 take this for a recovery. They can never complete it, because they compare the value with the
-# same numbers written without the extra zeros.
+# Format 1 replicas interpret this marker as a recovery in progress. They can never complete that recovery, because they
+# compare the stored value with the same numbers formatted without the extra zeros.
 _STOPPING = "000"
 
 
@@ -41,7 +41,7 @@ class Format1(Enum):
 
 @dataclass(frozen=True)
 class View:
-    """The part of an epoch that a replica or restored data know.
+    """The extent to which a replica, or restored data, knows an epoch's changes.
 
     Attributes:
         epoch: The epoch's number, or 0 if no epoch is known.
@@ -65,9 +65,9 @@ class Epoch:
 
     Attributes:
         number: Each new epoch has a higher number.
-        count_epoch: Names the period in which no value is returned twice (see `new_count_epoch`), or 0 if unknown.
-        restored_view: The restored data, while the count is being recovered; None once the count is complete.
-        format_1: The state of the data if they are of format 1, and None otherwise.
+        count_epoch: Identifies the period in which no value is returned twice (see `new_count_epoch`), or 0 if unknown.
+        restored_view: The view of the restored data during a recovery, or None once the count is complete.
+        format_1: The migration state if the data is in format 1, or None otherwise.
     """
 
     number: int
@@ -76,7 +76,7 @@ class Epoch:
     format_1: Format1 | None = None
 
     def encode(self) -> bytes:
-        """Return the key's value. Of format 1, only the state STOPPING is ever written."""
+        """Return the etcd key's value. STOPPING is the only format 1 state that is ever written."""
         assert self.format_1 in (None, Format1.STOPPING)
         words: list[object] = [self.number, self.count_epoch]
         if view := self.restored_view:
@@ -87,15 +87,15 @@ class Epoch:
 
 
 def new_count_epoch(*known: int) -> int:
-    """Return the number of a count epoch that begins now: the Unix time, but more than each of the `known` numbers.
+    """Return the number for a new count epoch: the Unix time, raised if necessary to exceed all `known` numbers.
 
-    A serial number would begin again when all data are lost. Whole seconds fit the 32-bit columns of clients.
+    A sequence number would restart if all data were lost. Whole seconds fit into clients' 32-bit database columns.
     """
     return max(int(time.time()), 1 + max(known, default=0))
 
 
 def first_epoch_of_data(epoch: int, revision: int) -> int:
-    """Return the epoch in which data with this revision began empty. Each later epoch has added REVISION_BUMP.
+    """Return the epoch in which this data started out empty. Each later epoch added REVISION_BUMP to the revision.
 
     The result is too low if the data came from an exported file, or have had a billion changes.
     """
@@ -117,5 +117,8 @@ def parse_epoch(value: bytes) -> Epoch:
 
 
 def count_epoch_of_format_1(number: int, stored: bytes) -> int:
-    """Return the count epoch in epoch `number`. Format 1 stores it in the key `count-epoch`, which may be missing."""
+    """Return the count epoch of format 1 data in epoch `number`.
+
+    `stored` is the value of the etcd key `count-epoch`. If that key is missing, the count epoch equals `number`.
+    """
     return int(stored.split()[0]) if stored else number

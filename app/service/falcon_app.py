@@ -1,4 +1,4 @@
-"""The Falcon application that all HTTP interfaces use, with its handling of errors."""
+"""The Falcon application that all HTTP APIs use, and its error handlers."""
 
 import logging
 from collections.abc import Callable, Mapping
@@ -14,7 +14,7 @@ MAX_QUOTED = 80
 
 
 class FunctionResource:
-    """A resource that responds to GET with what a function returns."""
+    """A resource that responds to GET with the return value of a function."""
 
     def __init__(self, get_body: Callable[[], bytes], media_type: str = falcon.MEDIA_JSON) -> None:
         self._get_body = get_body
@@ -30,7 +30,7 @@ class FunctionResource:
 def new_app(
     resources: Mapping[str, object], router: CompiledRouter | None = None
 ) -> falcon.App[falcon.Request, falcon.Response]:
-    """Return an application that serves these resources. Their keys are the paths, which are added to the router."""
+    """Return an application that serves `resources`, which maps each route's path to its Falcon resource."""
 
     def handle_unknown_path(request: falcon.Request, *_: object) -> NoReturn:
         raise falcon.HTTPNotFound(

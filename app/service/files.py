@@ -25,9 +25,9 @@ def write(path: Path, blocks: Iterable[bytes]) -> str:
 
 @contextmanager
 def atomic_writer(path: Path, mode: int = 0o666) -> Iterator[BinaryIO]:
-    """Open a file for writing in the block. It gets its name when all of it is on the disk. Raises OSError.
+    """Yield a temporary file, and rename it to `path` once it is completely synced to disk. Raises OSError.
 
-    `mode`: the file's permissions, without those that the umask removes.
+    `mode` sets the file's permissions, subject to the umask.
     """
     part_path = path.with_name(path.name + PART_SUFFIX)
     try:
@@ -44,7 +44,7 @@ def atomic_writer(path: Path, mode: int = 0o666) -> Iterator[BinaryIO]:
 
 
 def read(path: Path, start: int = 0, end: int = sys.maxsize) -> Iterator[bytes]:
-    """Yield the bytes of a file from `first` to before `end`, in blocks. Raises OSError."""
+    """Yield a file's bytes from offset `start` up to but excluding `end`, in blocks. Raises OSError."""
     with path.open("rb") as file:
         file.seek(start)
         while block := file.read(min(_BLOCK_SIZE, end - file.tell())):
@@ -54,7 +54,7 @@ def read(path: Path, start: int = 0, end: int = sys.maxsize) -> Iterator[bytes]:
 def exists(path: Path) -> bool:
     """Return whether a path exists.
 
-    Raises OSError if that can't be determined, where `Path.exists` may return False.
+    Raises OSError if the check fails, unlike `Path.exists`, which may return False in that case.
     """
     try:
         path.stat()

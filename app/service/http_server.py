@@ -1,4 +1,4 @@
-"""waitress' server for the ports that get few requests, and the parser of all ports."""
+"""The waitress server for low-traffic ports, and the HTTP request parser that all ports use."""
 
 from collections import Counter
 from typing import Any
@@ -13,7 +13,7 @@ MAX_CONNECTIONS = 50
 
 
 class RedactingParser(HTTPRequestParser):  # type: ignore[misc]
-    """waitress' parser, but its errors quote no header. A header may have a token, and clients log errors."""
+    """A waitress parser whose errors quote no headers, because headers may contain tokens and clients log errors."""
 
     def parse_header(self, header_plus: bytes) -> None:
         """Parse the start line and the headers. waitress calls this. Raises ParsingError."""
@@ -32,13 +32,13 @@ class _Channel(HTTPChannel):  # type: ignore[misc]
 class HttpServer(TcpWSGIServer):  # type: ignore[misc]
     """A server that always accepts another connection, and closes an old one if it has too many.
 
-    waitress itself would stop accepting, so idle connections would keep Kubernetes' probes from their answers.
+    By default, waitress stops accepting at its connection limit, so idle connections could block Kubernetes probes.
     """
 
     channel_class = _Channel
 
     def __init__(self, app: object, port: int, address: str = "", **options: Any) -> None:  # noqa: ANN401
-        """Listen as `listen` does, and serve when `run` is called. `options` are waitress'. Raises OSError."""
+        """Listen on the port, and serve once `run` is called. `options` are passed to waitress. Raises OSError."""
         listener = listen(port, address)
         super().__init__(
             app,
@@ -51,7 +51,7 @@ class HttpServer(TcpWSGIServer):  # type: ignore[misc]
         )
 
     def handle_accept(self) -> None:
-        """Accept a connection. If that is one too many, the host that has the most loses its least active one."""
+        """Accept a connection. Above the limit, close the longest-idle connection of the host that has the most."""
         super().handle_accept()
         channels = list(self.active_channels.values())
         if len(channels) > MAX_CONNECTIONS:

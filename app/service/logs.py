@@ -8,14 +8,15 @@ import threading
 from contextvars import ContextVar
 from datetime import UTC, datetime
 
-# The ID of the request that is being answered, if any. It is in each line that is logged meanwhile.
+# The ID of the request being handled, if any. It is added to every line that is logged during the request.
 current_request_id: ContextVar[str | None] = ContextVar("current_request_id", default=None)
 
 
 def set_up(level: str, pod: str) -> None:
-    """Log records from this level on: "debug", "info", "warning" or "error". Each line has the name of the pod.
+    """Configure JSON logging at `level` ("debug", "info", "warning" or "error"). Each line includes the pod name.
 
-    If a thread fails, the process logs the reason and ends. Without that thread, it would only seem to work.
+    An uncaught exception in any thread is logged and exits the process. Otherwise the process would look healthy while
+    part of it is dead.
     """
     handler = logging.StreamHandler(sys.stdout)
     handler.setFormatter(JsonFormatter(pod))
@@ -30,7 +31,7 @@ def _end_process(failure: threading.ExceptHookArgs) -> None:
 
 
 class JsonFormatter(logging.Formatter):
-    """Formats a record as one line. Only some lines have `request_id`, `exception`, or the record's own `fields`."""
+    """Formats a log record as one JSON line. `request_id`, `exception` and extra `fields` are included if present."""
 
     def __init__(self, pod: str) -> None:
         super().__init__()

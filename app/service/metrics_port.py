@@ -1,4 +1,4 @@
-"""The port `metrics`, which is open to everybody. It shows how a process is, but no data, and takes no commands."""
+"""The unauthenticated `metrics` port. It reports the process's health, but exposes no data and accepts no commands."""
 
 import logging
 import threading
@@ -29,10 +29,10 @@ def serve_metrics(
 ) -> None:
     """Serve /metrics, /healthz and `resources` in threads until the process ends. Raises OSError if the port is taken.
 
-    The registry also gets metrics of the process, and the time when its certificate expires. `resources` has Falcon's
-    resources by their paths.
+    Also adds process metrics and the certificate's expiry time to `registry`. `resources` maps paths to Falcon
+    resources.
     """
-    # Otherwise each counter gets a second series with the time of its creation, which nobody needs.
+    # Otherwise each Prometheus counter would get an unneeded `_created` series.
     disable_created_metrics()  # type: ignore[no-untyped-call]
     ProcessCollector(registry=registry)
     if identity is not None:
@@ -42,12 +42,12 @@ def serve_metrics(
             registry=registry,
         )
         gauge.set_function(lambda: _expiry_of(identity))
-        _expiry_of(identity)  # if the certificate is not accepted, log that at once
+        _expiry_of(identity)  # log an invalid certificate at startup
     # Don't log clients that disconnect, nor requests that wait a moment for a thread.
     logging.getLogger("waitress").setLevel(logging.ERROR)
     routes = {
         "/metrics": FunctionResource(lambda: generate_latest(registry), CONTENT_TYPE_LATEST),
-        # /healthz does not check what the process depends on, because a restart of the process would not repair that.
+        # /healthz does not check the process's dependencies, because restarting the process would not fix them.
         "/healthz": FunctionResource(lambda: b'{"status": "ok"}'),
         **resources,
     }

@@ -1,4 +1,4 @@
-"""The settings of all programs that serve, and the HTTP server of backup and the controller for other pods."""
+"""Settings shared by all servers, and the internal HTTP server that the backup service and the controller run."""
 
 import json
 import logging
@@ -23,7 +23,7 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, kw_only=True)
 class ServerSettings:
-    """The addresses, the log level and the identity of a program that serves."""
+    """A server's addresses, log level and TLS identity."""
 
     pod: str = variable("MY_POD_NAME", parse_nonblank, "the pod's name")
     pod_ip: str = variable("MY_POD_IP", parse_nonblank, "the address at which other pods reach this one")
@@ -41,10 +41,11 @@ def serve(
     status: Callable[[], Mapping[str, object]],
     **options: Any,  # noqa: ANN401
 ) -> None:
-    """Serve until the process gets SIGTERM or SIGINT. It then ends at once, without waiting for its threads.
+    """Serve until the process gets SIGTERM or SIGINT. Then exit immediately, without waiting for threads.
 
-    Only pods whose certificates have one of `roles` can reach the WSGI application. Everybody may read the metrics, and
-    /status, which has what `status` returns, and when the certificate expires. `options` are passed on to waitress.
+    Only pods whose certificates have one of `roles` can reach the WSGI application. The metrics and /status are open to
+    all clients. /status returns the result of `status` plus the certificate's expiry time. `options` are passed to
+    waitress.
     """
     for signal_number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(signal_number, lambda *_: os._exit(0))
@@ -57,6 +58,6 @@ def serve(
 
 
 def _expiry(identity: Identity | None) -> dict[str, float]:
-    with suppress(CertificateError):  # the metrics' port logs other reasons why a certificate is not accepted
+    with suppress(CertificateError):  # `metrics_port.py` logs certificate errors other than expiry
         return {"certificate_expires_at": expiry_or_zero(identity.expires_at)} if identity else {}
     return {}

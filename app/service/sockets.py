@@ -1,4 +1,4 @@
-"""Sockets for servers, at one address or at all addresses of this machine, in IPv4 and IPv6."""
+"""Listening sockets for IPv4 and IPv6, bound to one address or to all of this machine's addresses."""
 
 import resource
 import socket
@@ -17,6 +17,6 @@ def listen(port: int, address: str = "") -> socket.socket:
 
 
 def raise_open_file_limit() -> None:
-    """Raise the limit of open files. Each connection is one, and some container runtimes allow only 1024."""
+    """Raise the open file limit. Each connection uses a file descriptor, and some runtimes default to only 1024."""
     _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))

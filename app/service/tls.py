@@ -1,9 +1,9 @@
-"""Mutual TLS, with which both ends of a connection show a certificate, and check the other's.
+"""Mutual TLS, in which both ends of a connection present a certificate and verify the peer's certificate.
 
-Kubernetes mounts the files in one folder: `tls.crt` is the certificate, `tls.key` its key, and `ca.crt` has the
-authorities that are trusted. The common name of a certificate is the role that it was made for.
+Kubernetes mounts the files in one folder: `tls.crt` is the certificate, `tls.key` is its private key, and `ca.crt`
+holds the trusted CAs. A certificate's common name is the role that it was issued for.
 
-Standard library only, because members of etcd use this module, too.
+This module uses only the standard library, because the etcd members also import it.
 """
 
 import socket
@@ -15,8 +15,8 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-# The roles, as infra/ha_counter/resources/certificates.py writes them into certificates. A member's is "root", because
-# etcd lets the user of that name do everything.
+# The roles that infra/ha_counter/resources/certificates.py writes into certificates. A member's role is "root", because
+# etcd grants all permissions to the user with that name.
 MEMBER_ROLE = "root"
 COUNTER_ROLE = "counter"
 CONTROLLER_ROLE = "controller"
@@ -25,18 +25,19 @@ BACKUP_ROLE = "backup"
 # The maximum number of messages in a handshake.
 _MAX_MESSAGES = 6
 
-# OpenSSL's words for an expired certificate. Pulumi renews an expired authority with the same key. An etcd that still
-# has the expired one calls the new one unknown (tried with etcd 3.7). No other update leads to an unknown authority.
+# OpenSSL's messages for an expired certificate. "Unknown CA" is among them because Pulumi renews an expired CA with the
+# same key, and an etcd that still has the expired CA certificate reports the renewed CA as unknown (tested with etcd
+# 3.7). No other update causes that error.
 _EXPIRY_WORDS = ("certificate has expired", "ALERT_CERTIFICATE_EXPIRED", "ALERT_UNKNOWN_CA")
 
 
 class CertificateError(Exception):
-    """A certificate is not accepted. The text gives the reason."""
+    """A certificate was rejected. The message gives the reason."""
 
 
 @dataclass(frozen=True)
 class Identity:
-    """The certificate that this process shows to others, and the authorities that it trusts."""
+    """The certificate that this process presents to its peers, and the CAs that it trusts."""
 
     folder: Path
 
@@ -59,7 +60,7 @@ class Identity:
 
     @property
     def own_server_context(self) -> ssl.SSLContext:
-        """Return the context for connections to a server with this same identity, whatever host names it has.
+        """Return the context for connecting to a server that uses this same identity. Host names are not verified.
 
         Raises OSError and ssl.SSLError.
         """
@@ -72,14 +73,15 @@ class Identity:
         """Return the context for incoming connections. Raises OSError and ssl.SSLError."""
         context = self._context(ssl.Purpose.CLIENT_AUTH)
         context.verify_mode = ssl.CERT_REQUIRED
-        # Session tickets would arrive unasked, and they are of little use, because connections here last long.
+        # Disable session tickets. The server would send them unsolicited, and long-lived connections gain little from
+        # them.
         context.num_tickets = 0
         return context
 
     def expires_at(self) -> float:
-        """Return when the certificate expires, or its authority if that is earlier, in seconds since 1970.
+        """Return the expiry time of the certificate or of its CA, whichever is earlier, as a Unix timestamp.
 
-        Raises CertificateError if others would not accept the certificate now. To find out, this process does a TLS
+        Raises CertificateError if peers would reject the certificate now. To find out, this process performs a TLS
         handshake with itself.
         """
         context = self.own_server_context
@@ -91,13 +93,13 @@ class Identity:
         return min(_expiry_time(certificate), _expiry_time(authority))
 
     def authorities_expire_at(self) -> float:
-        """Return when the first of the trusted authorities expires, in seconds since 1970."""
+        """Return the earliest expiry time among the trusted CAs, as a Unix timestamp."""
         return min(map(_expiry_time, self.client_context.get_ca_certs()))
 
     def server_expires_at(self, host: str, port: int, timeout: float) -> float:
-        """Return when the certificate of a server expires, in seconds since 1970.
+        """Return the expiry time of a server's certificate, as a Unix timestamp.
 
-        Raises CertificateError if it is not accepted now, and OSError if the server does not answer.
+        Raises CertificateError if the certificate is rejected, and OSError if the server does not respond.
         """
         with socket.create_connection((host, port), timeout) as plain:
             try:
@@ -130,7 +132,7 @@ def parse_identity(value: str) -> Identity | None:
     return identity
 
 
-# The arguments of `environment.variable` for a field with the identity.
+# The arguments to `environment.variable` for a settings field that holds the identity.
 TLS_DIR_VARIABLE = "TLS_DIR", parse_identity, "the folder with tls.crt, tls.key and ca.crt (no TLS if not set)", ""
 
 
@@ -143,9 +145,9 @@ def check_role(certificate: Mapping[str, Any] | None, roles: Collection[str]) ->
 
 
 def etcd_tls_flags(identity: Identity, prefix: str = "") -> list[str]:
-    """Return the flags with which etcd shows this identity to its clients, and requires a certificate from them.
+    """Return the flags that make etcd present this identity and require client certificates.
 
-    `prefix`: "peer-" for the port that other members use. Source: https://etcd.io/docs/v3.6/op-guide/security/
+    Pass "peer-" as `prefix` to configure the peer port. Source: https://etcd.io/docs/v3.6/op-guide/security/
     """
     return [
         f"--{prefix}cert-file={identity.certificate}",
@@ -156,7 +158,7 @@ def etcd_tls_flags(identity: Identity, prefix: str = "") -> list[str]:
 
 
 def tls_error_text(error: Exception) -> str:
-    """Return the reason of an error, if possible in OpenSSL's words, like "certificate has expired"."""
+    """Return an error's reason, using OpenSSL's message if there is one, such as "certificate has expired"."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return error.verify_message
     if isinstance(error, ssl.SSLError) and error.reason:
@@ -165,7 +167,7 @@ def tls_error_text(error: Exception) -> str:
 
 
 def is_expiry(error: Exception) -> bool:
-    """Return whether an error says that a certificate has expired: ours, the other side's, or that of an authority."""
+    """Return whether an error reports an expired certificate, be it our own, the peer's or a CA's."""
     return any(words in str(error) for words in _EXPIRY_WORDS)
 
 

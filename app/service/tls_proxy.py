@@ -1,7 +1,7 @@
-"""A proxy that adds TLS to waitress, which has none. waitress listens at 127.0.0.1, and the proxy forwards to it.
+"""A TLS-terminating proxy for waitress, which lacks TLS. waitress listens on 127.0.0.1, and the proxy forwards to it.
 
-Inside the pod, no TLS is needed. `kubectl port-forward` also connects to 127.0.0.1, without the proxy. Kubernetes
-decides who may use that.
+Connections inside the pod need no TLS. `kubectl port-forward` also connects to 127.0.0.1 and so bypasses the proxy.
+Kubernetes RBAC controls who may use port forwarding.
 """
 
 import asyncio
@@ -19,7 +19,7 @@ _log = logging.getLogger(__name__)
 
 _BLOCK_SIZE = 256 * 1024
 
-# Seconds that a client may take to show its certificate.
+# Seconds that a client may take to complete the TLS handshake.
 _HANDSHAKE_TIMEOUT = 5.0
 
 
@@ -49,7 +49,7 @@ async def _serve(listener: socket.socket, identity: Identity, port: int, roles: 
         except (ssl.SSLError, CertificateError) as error:
             _log.warning("refused a connection: %s", tls_error_text(error))
         except OSError:
-            pass  # the client has disconnected, as a probe of the port does at once, or this process ends
+            pass  # the client disconnected, as a TCP probe does immediately, or this process is exiting
         else:
             await asyncio.gather(_copy(reader, requests), _copy(responses, writer))
             return
@@ -60,7 +60,7 @@ async def _serve(listener: socket.socket, identity: Identity, port: int, roles: 
 
 
 async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Copy until the reader's end closes, then close the writer."""
+    """Copy data until the reader reaches EOF, then close the writer."""
     with suppress(OSError):
         while block := await reader.read(_BLOCK_SIZE):
             writer.write(block)

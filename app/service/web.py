@@ -1,4 +1,4 @@
-"""HTTP requests to other pods. They ignore a proxy that the environment names, which is for other traffic."""
+"""HTTP requests to other pods. They ignore proxy environment variables, which are meant for external traffic."""
 
 import hashlib
 import json
@@ -13,13 +13,13 @@ _BLOCK_SIZE = 1 << 20
 
 
 class WebError(Exception):
-    """A request to another pod failed. The text has the URL and the reason."""
+    """A request to another pod failed. The message includes the URL and the reason."""
 
 
 def send(request: Request, timeout: float, identity: Identity | None = None) -> HTTPResponse:
     """Send a request, and return the response, whose body is yet to be read. Raises WebError.
 
-    `identity`: the identity to show, or None without TLS.
+    `identity` holds the client certificate to present, or is None without TLS.
     """
     handler = HTTPSHandler(context=identity.client_context) if identity is not None else HTTPHandler()
     try:

@@ -10,7 +10,7 @@ from tests.app.identities import Identities
 
 
 class Clock:
-    """Stands still until a test moves it on."""
+    """A fake clock that moves only when a test advances it."""
 
     now = 1000.0
 
@@ -45,7 +45,7 @@ def identities(tmp_path):
 
 @pytest.fixture
 def fsync_calls(tmp_path, monkeypatch):
-    """Each call of os.fsync: the file's inode, and what `tmp_path` contained at that time."""
+    """Record each os.fsync call as the file's inode and the contents of `tmp_path` at that time."""
     calls = []
     monkeypatch.setattr(os, "fsync", lambda file: calls.append((os.fstat(file).st_ino, sorted(tmp_path.iterdir()))))
     return calls

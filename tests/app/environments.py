@@ -1,4 +1,4 @@
-"""The variables that each program requires."""
+"""The environment variables that each program requires."""
 
 BACKUP = {
     "ETCD_ENDPOINTS": "http://etcd0:2379",

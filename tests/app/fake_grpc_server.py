@@ -1,4 +1,4 @@
-"""A gRPC server on this machine that returns prepared answers, and records all calls."""
+"""A local gRPC server that returns canned responses and records all calls."""
 
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -9,7 +9,7 @@ import grpc
 
 from service.tls import Identity
 
-# The bytes of an answer, or the status of a failed call, perhaps with details.
+# A serialized response, or the status code of a failed call, optionally with details.
 CallResult: TypeAlias = bytes | grpc.StatusCode | tuple[grpc.StatusCode, str]
 
 
@@ -18,8 +18,8 @@ class FakeGrpcServer:
     """The server, which runs while it is used as a context manager.
 
     Attributes:
-        answers: The answers by method, such as "/etcdserverpb.KV/Range". Other methods are unimplemented.
-        calls: The method and the bytes of each call, the oldest first.
+        answers: The responses by method, such as "/etcdserverpb.KV/Range". Other methods are unimplemented.
+        calls: The method and serialized request of each call, the oldest first.
         identity: The server's identity for TLS, or None if it does not use TLS.
         host: The address to listen on, as in a URL.
     """
@@ -40,7 +40,7 @@ class FakeGrpcServer:
         self._server.stop(0).wait()
 
     def requests(self, method: str) -> list[bytes]:
-        """Return the bytes of all calls of one method."""
+        """Return the serialized requests that one method has received."""
         return [request for called_method, request in self.calls if called_method == method]
 
     def _listen(self, address: str) -> int:
@@ -61,7 +61,7 @@ class FakeGrpcServer:
 
 
 class _Handler(grpc.GenericRpcHandler):  # type: ignore[misc]  # untyped
-    """Handles all calls that have one request and one answer, as bytes."""
+    """Handles every method as a unary call with raw bytes."""
 
     def __init__(self, answer: Callable[[str, bytes, Any], bytes]) -> None:
         self._answer = answer

@@ -1,4 +1,4 @@
-"""An HTTP server on 127.0.0.1 that returns prepared answers, and records all requests."""
+"""An HTTP server on 127.0.0.1 that returns canned responses and records all requests."""
 
 import json
 import threading
@@ -12,7 +12,7 @@ from service.tls import Identity
 
 @dataclass(frozen=True)
 class Answer:
-    """The answer to a request. `content_length` replaces the body's real length, and `sha256` is sent as X-Sha256."""
+    """A canned response. `content_length` overrides the body's real length, and `sha256` is sent as X-Sha256."""
 
     body: bytes = b""
     status: int = 200
@@ -24,7 +24,7 @@ def json_answer(content: object) -> Answer:
     return Answer(json.dumps(content).encode())
 
 
-# An answer, or a function that returns it.
+# A response, or a function that returns one.
 AnswerSource = Answer | Callable[[], Answer]
 
 
@@ -33,8 +33,8 @@ class FakeHttpServer:
     """The server, which runs while it is used as a context manager.
 
     Attributes:
-        answers: The answers by method and path, such as "GET /snapshots". Other requests get 404. Each answer in a list
-            is given once, and the last one from then on.
+        answers: The responses by method and path, such as "GET /snapshots". Other requests get 404. The responses in a
+            list are returned in order, and the last one is reused for all further requests.
         requests: The method and path of each request, the oldest first.
         bodies: The bodies of these requests.
         content_types: The Content-Types of these requests.

@@ -1,4 +1,4 @@
-"""Certificates by which programs identify themselves, made in the same way as those of a local deployment."""
+"""TLS certificates for the programs under test, issued in the same way as in a local deployment."""
 
 import ssl
 import tempfile
@@ -46,17 +46,17 @@ def strict_x509() -> Iterator[None]:
 
 
 class Flaw(Enum):
-    """The flaws that a certificate can have. All identities trust one authority, even if another has signed theirs."""
+    """The flaws that a certificate can have. All identities trust the same CA, even if another CA signed theirs."""
 
     EXPIRED = auto()
     UNKNOWN_AUTHORITY = auto()
-    EXPIRED_AUTHORITY = auto()  # it trusts an earlier certificate of the authority, which has the same key
+    EXPIRED_AUTHORITY = auto()  # the identity trusts an expired CA certificate that has the same key
     KEY_MISMATCH = auto()
-    WITHOUT_KEY_IDENTIFIERS = auto()  # its authority has none, either, like that of Amazon's EKS
+    WITHOUT_KEY_IDENTIFIERS = auto()  # the CA certificate lacks them too, as on Amazon EKS
 
 
 class Identities:
-    """Makes identities in folders below `folder`. Their certificates are valid for two days."""
+    """Creates identities in subfolders of `folder`. Their certificates are valid for two days."""
 
     def __init__(self, folder: Path, authority_days: int = 3) -> None:
         self._folder = folder
@@ -65,7 +65,7 @@ class Identities:
         self._unknown_authority = self._make_authority("another authority", authority_days)
 
     def make(self, role: str, flaw: Flaw | None = None) -> Identity:
-        """Make an identity. With `KEY_MISMATCH`, not even its own program can use its files."""
+        """Create an identity. With `KEY_MISMATCH`, its files can't even be loaded."""
         authorities = self._authority["certPem"]
         authority = self._unknown_authority if flaw is Flaw.UNKNOWN_AUTHORITY else self._authority
         key = self._make_key()

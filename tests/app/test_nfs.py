@@ -1,4 +1,4 @@
-"""The NFS server's volume, and its probe, against servers that answer like nfs-ganesha."""
+"""Tests of the NFS server's volume setup, and of its probe against a fake nfs-ganesha."""
 
 import os
 import re
@@ -38,7 +38,7 @@ def pack_words(*values):
     [
         (0, b"served\n", None),
         (0, b"other", "NFS status 0"),
-        (2, b"", "NFS status 2"),  # the answer if the volume could not be exported
+        (2, b"", "NFS status 2"),  # the response if the volume could not be exported
         (None, b"", "NFS status 0"),
     ],
 )

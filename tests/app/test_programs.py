@@ -51,7 +51,7 @@ def test_backup_serves_without_etcd(tmp_path, unused_ports):
     with start("-m", "backup", **variables) as process:
         try:
             output = ""
-            while "journal: none yet" not in output:  # until then, backup has not read its volume
+            while "journal: none yet" not in output:  # until the backup service has read its volume
                 assert process.poll() is None, process.stdout.read()
                 output, _ = start("-m", "backup", "snapshots", **variables).communicate(timeout=60)
             assert get(metrics_port, "status").json()["snapshot_age"] is None

@@ -1,4 +1,4 @@
-"""The settings of each program. tests/app/service/ tests the types of values."""
+"""The settings of each program. The parsers for individual values are tested in tests/app/service/."""
 
 from dataclasses import asdict
 from pathlib import Path

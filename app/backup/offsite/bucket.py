@@ -1,11 +1,11 @@
-"""The objects in the bucket. Each has a name of its own, and none is ever changed or deleted.
+"""The objects in the bucket. Each has a unique name, and the backup service never changes or deletes one.
 
     snapshots/E<epoch>-R<revision>-C<cluster>-<time>-<random>/<project>/<stack>.db
     journal/E<epoch>-R<revision>-C<cluster>-<random>
 
-A snapshot is a file as etcd writes it, which ends with its own hash. Its name says which stack owns it. A piece of the
-journal has whole lines (`member/journal.py`), up to the revision in its name. S3 lists objects by name, so the oldest
-come first.
+A snapshot is a file in etcd's own format, which ends with its hash. The object name includes the stack that owns the
+snapshot. A journal piece is an object with complete journal lines (`member/journal.py`), up to the revision in its
+name. S3 lists objects by name, so the oldest come first.
 """
 
 import re
@@ -36,13 +36,13 @@ _VERSION = r"E(?P<epoch>[0-9]{6,})-R(?P<revision>[0-9]{20})-C(?P<cluster>[0-9a-f
 _SNAPSHOT_NAME = re.compile(rf"snapshots/{_VERSION}-(?P<time>[0-9]{{8}}T[0-9]{{6}}Z)-[0-9a-f]+/(?P<owner>.+)\.db")
 _PIECE_NAME = re.compile(rf"journal/{_VERSION}-[0-9a-f]+")
 
-# A request fails if the bucket sends nothing for so long. That includes the time to upload one part of 5 MiB.
+# A request fails if the server sends nothing for this long. That includes the time to upload one 5 MiB part.
 _READ_TIMEOUT = "30s"
 
-# A snapshot of 8 GiB is downloaded in one request.
+# Long enough to download an 8 GiB snapshot in a single request.
 _REQUEST_TIMEOUT = "6h"
 
-# Parts of a snapshot that are uploaded at once. Each is held in memory.
+# The number of snapshot parts to upload concurrently. Each part is held in memory.
 _CONCURRENT_PARTS = 2
 
 _BLOCK_BYTES = 1 << 20
@@ -52,7 +52,7 @@ BEGINNING = DataVersion(0, 0)
 
 
 class Reason(StrEnum):
-    """Why the copy in the bucket falls behind, or can't be used. Alerts show these words."""
+    """Reasons why the bucket's copy is out of date or unusable. The values are metric labels that alerts show."""
 
     NO_ANSWER = "the bucket does not answer"
     NO_BUCKET = "the bucket does not exist"
@@ -67,7 +67,7 @@ class Reason(StrEnum):
 
 
 class OffsiteError(SnapshotError):
-    """The bucket can't be read or written. The text begins with the reason and a colon."""
+    """The bucket can't be read or written. The message begins with the reason and a colon."""
 
     def __init__(self, reason: Reason, detail: str) -> None:
         super().__init__(f"{reason}: {detail}")
@@ -78,8 +78,8 @@ class StoredObject:
     """A snapshot, or a piece of the journal."""
 
     name: str
-    version: DataVersion  # for a piece, that of its last line
-    cluster: int  # etcd's ID
+    version: DataVersion  # for a journal piece, the version of its last line
+    cluster: int  # the etcd cluster ID
 
 
 @dataclass(frozen=True)
@@ -89,7 +89,7 @@ class StoredSnapshot(StoredObject):
 
 
 class Bucket:
-    """The part of a bucket that the settings name. Safe for use by many threads. All methods raise OffsiteError."""
+    """A client for the configured bucket and prefix. Thread-safe. All methods raise OffsiteError."""
 
     def __init__(self, settings: Settings) -> None:
         self.url = settings.offsite_url
@@ -108,7 +108,7 @@ class Bucket:
             access_key_id=settings.offsite_access_key_id,
             secret_access_key=settings.offsite_secret_access_key,
             client_options=options,
-            retry_config={"max_retries": 1},  # backup tries again itself, and says why
+            retry_config={"max_retries": 1},  # the backup service retries on its own, and logs the reason
         )
         self._store = new_store()
         self._store_with_checksums = new_store(checksum_algorithm="SHA256")
@@ -135,7 +135,10 @@ class Bucket:
                 yield from (StoredObject(name[0], *_parse(name)) for name in names if name)
 
     def newest_object(self, newest_snapshot: StoredSnapshot | None) -> StoredObject | None:
-        """Return an object of the bucket's last epoch. An epoch's journal may arrive long before its snapshot."""
+        """Return an object from the bucket's latest epoch, or None if the bucket is empty.
+
+        The object may be a journal piece, because an epoch's journal can be uploaded long before its first snapshot.
+        """
         newest: StoredObject | None = newest_snapshot
         while piece := next(self.pieces(DataVersion(newest.version.epoch + 1, 0) if newest else BEGINNING), None):
             newest = piece
@@ -147,7 +150,7 @@ class Bucket:
             yield from map(bytes, self._store.get(name).stream(_BLOCK_BYTES))
 
     def add_snapshot(self, snapshot: Snapshot, file: Path) -> StoredSnapshot:
-        """Upload a snapshot's file. Raises OSError, too."""
+        """Upload a snapshot's file. Also raises OSError."""
         version, time = DataVersion(snapshot.epoch, snapshot.revision), snapshot.time.astimezone(UTC)
         folder = f"{_format(version)}-C{snapshot.cluster:016x}-{time:%Y%m%dT%H%M%SZ}-{secrets.token_hex(4)}"
         name = f"snapshots/{folder}/{self._owner}.db"
@@ -156,13 +159,13 @@ class Bucket:
         return StoredSnapshot(name, version, snapshot.cluster, time, self._owner)
 
     def add_piece(self, version: DataVersion, cluster: int, lines: bytes) -> None:
-        """Upload lines of the journal. `version` is that of the last one."""
+        """Upload journal lines as one piece. `version` is the version of the last line."""
         self._put(f"journal/{_format(version)}-C{cluster:016x}-{secrets.token_hex(4)}", BytesIO(lines))
 
     def _put(self, name: str, content: IO[bytes]) -> None:
-        """Upload an object. Checksums are sent once the server has asked for them, as it does with Object Lock.
+        """Upload an object. Send checksums once the server has required them, as it does with Object Lock.
 
-        They are not sent from the beginning, because some servers refuse them.
+        Checksums are off by default, because some servers reject them.
         """
         store = self._store
         try:
@@ -177,7 +180,7 @@ class Bucket:
 
     @contextmanager
     def _translate_errors(self) -> Iterator[None]:
-        """Raise OffsiteError instead of obstore's errors. Only their long texts have the server's answer."""
+        """Convert obstore's errors to OffsiteError. The server's response is available only in their message text."""
         try:
             yield
         except (BaseError, FileNotFoundError) as error:
@@ -191,7 +194,7 @@ class Bucket:
 
 
 def _explain(error: str) -> tuple[Reason, str]:
-    """Return the reason for one of obstore's errors, and the words of the server or the network."""
+    """Return the reason for an obstore error, and the message from the server or the network layer."""
     status = re.search(r"status code: ([0-9]{3}[^:\n]*)", error)
     if status is None:
         # The last of the nested errors is the cause, such as "Connection refused".
@@ -203,7 +206,8 @@ def _explain(error: str) -> tuple[Reason, str]:
     detail = ", ".join([status[1], *answer]).rstrip(".")
     if "NoSuchBucket" in detail:
         return Reason.NO_BUCKET, f"{detail}. Create it, or correct offsiteUrl"
-    # Servers have no common code for this. Garage answers 403, Ceph QuotaExceeded, and MinIO XMinioStorageFull.
+    # There is no standard error code for a full bucket. Garage returns 403, Ceph returns QuotaExceeded, and MinIO
+    # returns XMinioStorageFull.
     if re.search("quota|StorageFull", detail, re.IGNORECASE):
         return Reason.FULL, detail
     if status[1].startswith(("401", "403")):

@@ -1,7 +1,8 @@
-"""The ways back from the bucket.
+"""Downloads from the bucket, for restores and merges.
 
-Its best data are put on backup's volume, as a snapshot and a file of the journal. The controller and the members then
-find them there, like any others. If they are another history's, only their totals are read, and nothing is kept.
+The bucket's newest valid data is stored on the snapshot volume, as a snapshot and a journal file. The controller and
+the members then use these files like any other backup. If the data belongs to another history, only its totals are
+read, and nothing is stored.
 """
 
 import base64
@@ -31,17 +32,17 @@ from service.tls import Identity
 
 _log = logging.getLogger(__name__)
 
-# The log shows the progress after so many pieces. An hour has up to 1,200.
+# Log the download progress once per this many journal pieces. One hour produces up to 1,200 pieces.
 _PIECES_PER_REPORT = 100
 
 _Content = TypeVar("_Content")
 
 
 class Downloader:
-    """Reads the bucket's data. `stored_snapshots` are always the bucket's, the newest first."""
+    """Downloads the bucket's data. Each `stored_snapshots` argument lists the bucket's snapshots, newest first."""
 
     def __init__(self, settings: Settings, bucket: Bucket, snapshots: Snapshots, write_lock: threading.Lock) -> None:
-        """`write_lock` is held while files are added to the volume, but never while the bucket is called."""
+        """`write_lock` is held while files are added to the volume, but never during a request to the bucket."""
         self._identity = settings.identity
         self._scratch = settings.scratch_dir / "offsite"
         self._scratch_lock = threading.Lock()
@@ -49,13 +50,14 @@ class Downloader:
         self._snapshots = snapshots
         self._write_lock = write_lock
         self._damaged: set[str] = set()
-        # A merge asks twice, for its question and for the new epoch, and a download may take minutes.
+        # Cache the last snapshot's totals, because a download may take minutes and a merge reads the totals twice: for
+        # the confirmation prompt, and for the new epoch.
         self._last_read: tuple[StoredSnapshot, dict[str, int | None]] | None = None
 
     def fill_volume(self, stored_snapshots: Sequence[StoredSnapshot]) -> None:
-        """Add what the bucket has beyond the volume's data.
+        """Download any data that is newer than the volume's, and add it to the volume.
 
-        Raises FAILURES, also if the volume is left without a snapshot.
+        Raises FAILURES if the download fails, or if the volume still has no snapshot afterwards.
         """
         own = self._snapshots.newest()
         newer_snapshots = takewhile(lambda stored: own is None or _is_newer(stored, own), stored_snapshots)
@@ -63,7 +65,8 @@ class Downloader:
             if downloaded := self._download_first_valid(newer_snapshots, file, import_export.verify):
                 stored, content = downloaded
                 content = replace(content, epoch=stored.version.epoch, cluster=stored.cluster, as_of=stored.time)
-                # The journal comes first. Without it, the snapshot would pass for all that there is.
+                # Add the journal before the snapshot. Otherwise the snapshot alone could be mistaken for the newest
+                # data.
                 self._add_journal(content.cluster, DataVersion(content.epoch, content.revision))
                 with self._write_lock:
                     self._snapshots.add(file, "offsite", content)
@@ -75,7 +78,7 @@ class Downloader:
                 raise OffsiteError(Reason.DAMAGED, f"{self._bucket.url}: {detail}")
 
     def read_totals(self, stored_snapshots: Sequence[StoredSnapshot]) -> dict[str, int | None]:
-        """Return the bucket's newest totals. Without a valid snapshot, they are the journal's. Raises FAILURES."""
+        """Return the bucket's newest totals, from the journal alone if no snapshot is valid. Raises FAILURES."""
         with self._scratch_file() as file:
             if self._last_read is None or self._last_read[0] not in stored_snapshots[:1]:
                 self._last_read = self._download_first_valid(stored_snapshots, file, import_export.totals_in)
@@ -85,7 +88,7 @@ class Downloader:
 
     @contextmanager
     def _scratch_file(self) -> Iterator[Path]:
-        """Yield the path for a snapshot, in a folder that only this thread uses, and that is deleted afterwards."""
+        """Yield a path for a snapshot in a temporary folder, which is locked for this thread and deleted afterwards."""
         with self._scratch_lock:
             self._scratch.mkdir(exist_ok=True)
             try:
@@ -99,7 +102,7 @@ class Downloader:
         file: Path,
         read: Callable[[Path, Path, Identity | None], _Content],
     ) -> tuple[StoredSnapshot, _Content] | None:
-        """Download the first valid snapshot. Return it with what `read` finds in it, or None if none is valid."""
+        """Download the first valid snapshot. Return it with the result of `read`, or None if no snapshot is valid."""
         for stored in stored_snapshots:
             if stored.name in self._damaged:
                 continue
@@ -113,7 +116,7 @@ class Downloader:
         return None
 
     def _add_journal(self, cluster: int, after: DataVersion) -> None:
-        """Add all changes after a version of this cluster's data to the volume's journal."""
+        """Download this cluster's changes since the version `after`, and add them to the volume's journal."""
         if pieces := self._pieces_after(cluster, after):
             file, changes = self._scratch / "journal", self._read_changes(pieces, after.revision)
             files.write(file, _encode_as_incomplete(changes, pieces[-1].version.epoch))
@@ -121,9 +124,9 @@ class Downloader:
                 add_file(self._snapshots.folder, cluster, after.revision, file)
 
     def _pieces_after(self, cluster: int, after: DataVersion) -> list[StoredObject]:
-        """Return the pieces with all changes after a version of this cluster's data, even those after a gap.
+        """Return the journal pieces that follow this cluster's version `after`, including pieces beyond a gap.
 
-        A line has whole totals, not differences. So the lines after a gap are right, and so are those of later epochs.
+        Journal lines hold absolute totals, not deltas, so lines after a gap or from later epochs are still correct.
         """
         clusters = {after.epoch: cluster}  # two deployments may have begun an epoch with the same number
         return [
@@ -133,7 +136,7 @@ class Downloader:
         ]
 
     def _read_changes(self, pieces: Sequence[StoredObject], revision: int) -> Iterator[tuple[int, Changes]]:
-        """Yield the changes after a revision. Pieces overlap if an upload was repeated."""
+        """Yield the changes after a revision. Pieces overlap if an upload was retried."""
         for index, piece in enumerate(pieces):
             if index % _PIECES_PER_REPORT == 0:
                 _log.info("downloading the journal: piece %d of %d", index + 1, len(pieces))
@@ -146,7 +149,7 @@ class Downloader:
 
 
 def _is_newer(stored: StoredSnapshot, own: Snapshot) -> bool:
-    """Return whether a snapshot is newer. Revisions of different clusters can't be compared."""
+    """Return whether `stored` is newer than `own`. Across clusters, only epochs are comparable, not revisions."""
     return stored.version.revision > own.revision if stored.cluster == own.cluster else stored.version.epoch > own.epoch
 
 
@@ -160,9 +163,10 @@ def _report_missing(revisions: range) -> None:
 
 
 def _encode_as_incomplete(revisions: Iterator[tuple[int, Changes]], epoch: int) -> Iterator[bytes]:
-    """Yield a line for each revision. The last one also says that the count has to be recovered from unknown data.
+    """Yield a journal line for each revision. The last line also marks the count as being recovered from unknown data.
 
-    Otherwise, replicas would merge only what is newer than the last line, and keep their count epoch in spite of a gap.
+    Without that mark, replicas would merge only values newer than the last line, and would keep their count epoch even
+    if the journal has a gap.
     """
     previous = next(revisions, None)
     if previous is None:

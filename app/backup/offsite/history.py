@@ -1,7 +1,7 @@
-"""The history of this deployment's count: the etcd clusters that it has had, one for each epoch.
+"""This deployment's history: the etcd clusters that it has run, one for each epoch.
 
-The bucket's newest data are another history's if a second deployment has continued from the bucket, or if this one
-began without it, for example because of a mistyped prefix.
+The bucket's newest data belongs to another history in two cases: a second deployment has continued from the bucket, or
+this deployment started without the bucket's data, for example because of a mistyped prefix.
 """
 
 from typing import NamedTuple
@@ -13,26 +13,26 @@ from service.epochs import first_epoch_of_data
 
 
 class _Report(NamedTuple):
-    """Another history's object that the controller has heard of."""
+    """An object from another history that has been reported to the controller."""
 
     stored: StoredObject
-    last_epoch: int  # the highest of both histories at that time
+    last_epoch: int  # the highest epoch in either history at the time of the report
 
 
 class History:
-    """Tells this deployment's data from those of another history. Safe for use by many threads."""
+    """Distinguishes this deployment's data from the data of another history. Thread-safe."""
 
     def __init__(self, snapshots: Snapshots) -> None:
         self._snapshots = snapshots
-        self._present: tuple[int, int] | None = None  # cluster and epoch
-        self._seen: dict[int, int] = {}  # the epochs of the clusters that were present since backup started
-        self._running: CountAtRevision | None = None  # when etcd last answered
+        self._present: tuple[int, int] | None = None  # the current cluster ID and epoch
+        self._seen: dict[int, int] = {}  # the epoch of each cluster seen since startup, by cluster ID
+        self._running: CountAtRevision | None = None  # the count in etcd's last response
         self._report: _Report | None = None
         self._has_record = False
 
     @property
     def is_known(self) -> bool:
-        """Whether backup has learned its history. An empty volume does not mean that the members are empty, too."""
+        """Whether this deployment's history is known. An empty volume does not prove that the members are empty."""
         return self._has_record or bool(self._epochs())
 
     def is_other(self, stored: StoredObject) -> bool:
@@ -44,18 +44,20 @@ class History:
             if stored.version.epoch >= epoch:
                 return True
         if self._has_begun_empty_since(stored):
-            # The object's count is missing from the present data. It was dropped on purpose only if the volume had it.
+            # The current data lacks the object's count. That was intentional only if the volume knows the object's
+            # cluster.
             return self._snapshots.epochs().get(stored.cluster) != stored.version.epoch
-        # A new volume does not know the earlier clusters, so data from before its first epoch count as ours.
+        # A new volume has no list of earlier clusters, so data from before its first known epoch counts as ours.
         epochs = self._epochs()
         is_ours = epochs.get(stored.cluster) == stored.version.epoch
         return not is_ours and any(epoch <= stored.version.epoch for epoch in epochs.values())
 
     def note_record(self, cluster: int, epoch: int, newest: StoredObject | None) -> None:
-        """Note the cluster in the controller's record, if its epoch is not 0. `newest` is the bucket's newest object.
+        """Remember the cluster in the controller's record, unless `epoch` is 0. `newest` is the bucket's newest object.
 
-        The controller is about to hear whether that object is another history's. If so, it begins no more epochs on
-        its own. So a later epoch means that a user has either merged the two histories or gone back on purpose.
+        The controller is about to learn whether `newest` belongs to another history. If it does, the controller starts
+        no more epochs automatically. A later epoch therefore means that an operator has either merged the two histories
+        or deliberately restored older data.
         """
         if epoch:
             self._note_present(cluster, epoch)
@@ -64,7 +66,7 @@ class History:
             self._report = _Report(newest, max(newest.version.epoch, *self._epochs().values()))
 
     def note_running(self, current: CountAtRevision) -> None:
-        """Note the cluster that answers. Raises OSError."""
+        """Remember the etcd cluster that is currently running. Raises OSError."""
         self._running = current
         self._note_present(current.cluster, current.epoch)
         if self._report and current.epoch > self._report.last_epoch:
@@ -76,9 +78,10 @@ class History:
         self._snapshots.set_epoch(stored.cluster, stored.version.epoch)
 
     def branch_off(self, stored: StoredObject) -> None:
-        """Note that this is a rehearsal, and that the object's cluster goes on counting. Raises OSError.
+        """Record that this deployment is a rehearsal, while the object's cluster keeps counting. Raises OSError.
 
-        No data have epoch 0, so all in the bucket remains another history's, even if the rehearsal may write later.
+        The cluster is stored with epoch 0, which no real data has. So everything in the bucket still counts as another
+        history, even if the rehearsal is later allowed to write.
         """
         self._snapshots.set_epoch(stored.cluster, 0)
 

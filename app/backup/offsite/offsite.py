@@ -1,4 +1,7 @@
-"""Backup's work on the bucket. While etcd answers, it uploads. While etcd does not, it looks for newer data there."""
+"""Synchronization with the bucket.
+
+While etcd is reachable, the backup service uploads to the bucket. Otherwise it checks the bucket for newer data.
+"""
 
 import math
 import threading
@@ -20,30 +23,31 @@ from etcd.errors import EtcdError
 from member.messages import DataVersion
 from service.advice import add_flags
 
-# Seconds between two passes of each thread. So much, and the time of one upload, is lost with the cluster.
+# Seconds between iterations of each thread. If the whole cluster is lost, so are the changes of this interval plus the
+# duration of one upload.
 INTERVAL = 3.0
 
-# Seconds between two looks at the bucket's newest snapshot, which may be another deployment's. It is also the time
-# between two attempts to upload a snapshot, which may be large.
+# Seconds between checks of the bucket's newest snapshot, which another deployment may have uploaded. It is also the
+# delay before a failed snapshot upload is retried, because snapshots can be large.
 CHECK_INTERVAL = 60.0
 
-# The age at which the bucket's newest snapshot gets a successor, even if nothing was counted. So a rule that deletes
-# objects by age always leaves one.
+# Upload a new snapshot when the bucket's newest one reaches this age, even if nothing was counted. That way, a
+# lifecycle rule that expires old objects always leaves a snapshot.
 SNAPSHOT_LIFETIME = timedelta(hours=1)
 
-# Seconds after the start for which the controller waits for a bucket that can't be read, although there are other data.
-# These may be out of date, and a NetworkPolicy does not let a new pod out at once.
+# For this many seconds after startup, the controller waits for an unreadable bucket even if other data is available.
+# The other data may be stale, and a NetworkPolicy takes a moment to allow a new pod's egress traffic.
 MAX_STARTUP_WAIT = 20.0
 
 # The kinds of work, for `Problems`.
 _SNAPSHOTS, _JOURNAL = "offsite", "offsite_log"
 
-# Returns a recent, verified snapshot that the backlog continues, or None if backup is about to take one.
+# Returns a recent, verified snapshot from which the backlog continues, or None if a snapshot is about to be taken.
 RecentSnapshot = Callable[[Backlog], Snapshot | None]
 
 
 class Offsite:
-    """Keeps the bucket up to date, in two threads of its own, so that a large snapshot does not delay the journal."""
+    """Keeps the bucket up to date. Uses two threads, so that a large snapshot does not delay the journal upload."""
 
     def __init__(
         self,
@@ -68,31 +72,34 @@ class Offsite:
         self._problems = problems
         self._started_at = time.monotonic()
         self._next_check = self._next_upload = 0.0
-        self._newest: StoredSnapshot | None = None  # in the bucket, when it was last listed
-        self._newest_object: StoredObject | None = None  # the same, unless the journal has a later epoch
+        self._newest: StoredSnapshot | None = None  # the bucket's newest snapshot, as of the last listing
+        self._newest_object: StoredObject | None = None  # `_newest`, or a journal piece from a later epoch
         self._is_readable = False  # whether the last attempt to read the bucket has succeeded
         self._allowed_cluster = 0  # the cluster that may write to the bucket
-        self._complete_at: datetime | None = None  # when the bucket last had everything
+        self._complete_at: datetime | None = None  # when the bucket was last up to date
         self._may_have_count = self._may_have_newer_data = True
 
     def start(self, stopping: threading.Event) -> None:
-        """Start the threads, once the volume has been read."""
+        """Start the threads. Call this only after the volume has been read."""
         self._started_at = time.monotonic()
         for kind, work in ((_SNAPSHOTS, self._exchange_snapshots), (_JOURNAL, self._upload_journal)):
             threading.Thread(target=self._run_repeatedly, args=(kind, work, stopping), name=kind, daemon=True).start()
 
     def note_record(self, cluster: int, epoch: int) -> None:
-        """Note the cluster in the record of a controller that is about to get the status. Epoch 0 stands for none."""
-        # The controller of a rehearsal hears of no other history, so its next epoch is not a merge.
+        """Remember the cluster ID and epoch from the controller's record, before the controller gets the status.
+
+        Epoch 0 means that the record has no cluster.
+        """
+        # A rehearsal never reports another history to its controller, so its next epoch must not count as a merge.
         self._history.note_record(cluster, epoch, None if self._is_read_only else self._newest_object)
 
     @property
     def is_filling_volume(self) -> bool:
-        """Whether the volume may be about to get newer data, so that no epoch should begin from it yet."""
+        """Whether newer data may still be downloaded. If so, no epoch should start from the volume yet."""
         return self._may_have_newer_data and self._is_readable and not self._other_history()
 
     def status(self) -> dict[str, Any]:
-        """Return the state of the bucket, from memory. `BucketFacts` in the controller explains the last five."""
+        """Return the bucket's cached status. The controller's `BucketFacts` documents the last five fields."""
         is_early = time.monotonic() - self._started_at < MAX_STARTUP_WAIT
         return {
             "url": self._bucket.url,
@@ -107,7 +114,7 @@ class Offsite:
         }
 
     def read_totals(self) -> dict[str, int | None]:
-        """Return the totals that the bucket has now, by the names of their counters. Raises FAILURES."""
+        """Return the bucket's current totals, keyed by counter name. Raises FAILURES."""
         stored_snapshots = self._bucket.snapshots(since=BEGINNING)
         self._check_owner(next(iter(stored_snapshots), None))
         return self._downloader.read_totals(stored_snapshots)
@@ -121,7 +128,10 @@ class Offsite:
         metrics.add_offsite(age, reason=lambda: (self._problem() or "none").partition(":")[0])
 
     def _other_history(self) -> StoredObject | None:
-        """Return the bucket's newest object if it is another history's. A rehearsal expects that, so it gets None."""
+        """Return the bucket's newest object if it belongs to another history, or else None.
+
+        Always returns None in a rehearsal, where another history is expected.
+        """
         newest = self._newest_object
         return newest if newest and not self._is_read_only and self._history.is_other(newest) else None
 
@@ -129,7 +139,7 @@ class Offsite:
         return (datetime.now(UTC) - self._complete_at).total_seconds() if self._complete_at else None
 
     def _problem(self) -> str | None:
-        """Return why the bucket can't be used, or else why there is nothing new to upload."""
+        """Return the bucket's problem, or else the local problem that leaves nothing new to upload, or None."""
         reason_for = self._problems.of
         if problem := reason_for(_JOURNAL) or reason_for(_SNAPSHOTS):
             return problem
@@ -137,7 +147,7 @@ class Offsite:
         return f"{Reason.LOCAL}: {local_problem}" if local_problem and self._allowed_cluster else None
 
     def _run_repeatedly(self, kind: str, work: Callable[[], bool], stopping: threading.Event) -> None:
-        """Call `work` until backup stops. It returns whether it has succeeded, so that an earlier problem is over."""
+        """Call `work` in a loop until `stopping` is set. `work` returns True on success, which clears the problem."""
         while not stopping.is_set():
             try:
                 if work():
@@ -163,7 +173,8 @@ class Offsite:
             self._next_check = time.monotonic() + CHECK_INTERVAL
         if self._is_read_only:
             return True
-        # The volume must know each cluster that writes, or its objects would pass for another history's later.
+        # Record the cluster on the volume before uploading. Otherwise its objects would later be mistaken for another
+        # history.
         self._snapshots.add_cluster(current.cluster, current.epoch)
         self._allowed_cluster = current.cluster
         return self._upload_snapshot_if_due(current.cluster)
@@ -176,10 +187,10 @@ class Offsite:
             raise
         newest, is_empty = self._newest_object, self._snapshots.newest() is None
         self._may_have_count = newest is not None
-        # A rehearsal reads the bucket only once, because it has a history of its own from then on.
+        # A rehearsal downloads from the bucket only once, because it has its own history from then on.
         if newest is not None and (is_empty or (self._may_have_newer_data and not self._is_read_only)):
             self._may_have_newer_data = True
-            # The controller may have named its cluster since the check.
+            # Check the history again, because the controller may have reported its cluster since `_check_bucket` ran.
             if not self._history.is_known or self._other_history():
                 return True
             self._download(newest)
@@ -196,9 +207,12 @@ class Offsite:
             raise
 
     def _check_bucket(self) -> None:
-        """Note the bucket's newest data. Raises OSError and OffsiteError, also if they are another history's."""
+        """Look up the bucket's newest objects. Raises OSError and OffsiteError.
+
+        OffsiteError is also raised if those objects belong to another history.
+        """
         try:
-            # People or a rule may have deleted the snapshot that was the newest.
+            # An operator or a lifecycle rule may have deleted the snapshot that was the newest at the last check.
             stored_snapshots = self._newest and self._bucket.snapshots(since=self._newest.version)
             self._newest = next(iter(stored_snapshots or self._bucket.snapshots(since=BEGINNING)), None)
             self._newest_object = self._bucket.newest_object(self._newest)
@@ -220,10 +234,10 @@ class Offsite:
             raise OffsiteError(Reason.OTHER_DEPLOYMENT, add_flags(advice, {"--namespace": self._namespace}))
 
     def _check_owner(self, newest: StoredSnapshot | None) -> None:
-        """Raise OffsiteError if this stack may not use a bucket with this newest snapshot."""
+        """Raise OffsiteError if this stack must not use the bucket, judging by the owner of its newest snapshot."""
         url, stack = self._bucket.url, self._owner.partition("/")[2]
         if self._is_read_only:
-            # A rehearsal under the owner's name would take the bucket over as soon as the setting is removed.
+            # A rehearsal with the owner's stack name would take over the bucket as soon as offsiteReadOnly is removed.
             if newest is None or newest.owner == self._owner:
                 raise OffsiteError(
                     Reason.READ_ONLY,
@@ -249,7 +263,7 @@ class Offsite:
             and datetime.now(UTC) - newest.time < SNAPSHOT_LIFETIME
         ):
             return True
-        # While even the journal can't be uploaded, each new snapshot would be taken in vain.
+        # While journal uploads are failing, a snapshot upload would fail too, so don't take a snapshot for it.
         if time.monotonic() < self._next_upload or self._problems.of(_JOURNAL):
             return False
         try:
@@ -265,7 +279,7 @@ class Offsite:
     # The thread for the journal
 
     def _upload_journal(self) -> bool:
-        complete = self._follower.last_complete  # first, so that the backlog has all lines up to it
+        complete = self._follower.last_complete  # read before the backlog, so that `lines` reaches this revision
         if complete is None or complete.cluster != self._allowed_cluster:
             return True
         if lines := self._backlog.lines(complete.cluster):

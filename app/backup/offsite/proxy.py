@@ -1,4 +1,6 @@
-"""The proxy through which obstore reaches the bucket. Its errors don't name one, so we follow its rules to find it.
+"""Detection of the proxy that obstore uses to reach the bucket.
+
+obstore's errors don't name the proxy, so this module reimplements its proxy selection rules.
 
 Source: src/client/proxy/matcher.rs of hyper-util, which obstore uses.
 """
@@ -10,7 +12,7 @@ from urllib.parse import urlsplit
 
 
 def proxy_for(endpoint: str) -> str:
-    """Return the host and port of the proxy that the environment names for a URL, or "". Credentials are left out."""
+    """Return the host and port of the proxy configured for a URL, without credentials, or "" if there is none."""
     url = urlsplit(endpoint)
     if any(_is_exempt(url.hostname or "", entry.strip().lower()) for entry in _variable("no_proxy").split(",")):
         return ""
@@ -23,7 +25,7 @@ def _variable(name: str) -> str:
 
 
 def _is_exempt(host: str, entry: str) -> bool:
-    """Return whether an entry of NO_PROXY matches a host. Addresses match networks, and names match domains."""
+    """Return whether a NO_PROXY entry matches a host. IP addresses match by network, and host names by domain."""
     try:
         address = ip_address(host)
     except ValueError:

@@ -1,5 +1,7 @@
-"""Deployments that share a bucket. Backup's `Offsite`, `History` and volume are real, and so are the controller's
-decisions. The bucket and etcd are simulated, and their data are sets of increments.
+"""Simulated deployments that share a bucket.
+
+`Offsite`, `History`, the snapshot volume and the controller's decisions are real. The bucket and etcd are simulated,
+and represent their data as sets of increments.
 """
 
 import itertools
@@ -34,7 +36,7 @@ class Data:
 
 
 class InMemoryBucket:
-    """Has the methods of `Bucket` that snapshots need. `data` has the content of each snapshot."""
+    """A fake `Bucket` that supports only snapshots. `data` maps each snapshot to its content."""
 
     url = "s3://numbers"
 
@@ -69,9 +71,9 @@ class Deployment:
 
     Attributes:
         data: The member's data, or None.
-        first_known_epoch: The epoch of the first snapshot on the present volume, or None.
-        continued_clusters: The clusters whose data it has downloaded, other than for a rehearsal.
-        overwritten: The bucket's data that an upload has hidden although it lacked some of their increments.
+        first_known_epoch: The epoch of the first snapshot on the current volume, or None.
+        continued_clusters: The clusters whose data this deployment has downloaded, except as a rehearsal.
+        overwritten: The bucket's snapshots that this deployment superseded with an upload that lacked some increments.
     """
 
     def __init__(self, folder, bucket, *, is_rehearsal=False):
@@ -124,12 +126,12 @@ class Deployment:
             self.data = Data(self.data.cluster, version, self.data.increments | {next(_UNIQUE_NUMBERS)})
 
     def run_backup(self):
-        """Have backup do its work on the bucket once, and take a snapshot."""
+        """Run one iteration of the backup service's bucket synchronization, and take a snapshot."""
         self._offsite._next_check = 0
         try:
             self._offsite._exchange_snapshots()
         except OffsiteError as error:
-            assert not str(error).startswith(Reason.LOCAL)  # noqa: PT017 - no error is required
+            assert not str(error).startswith(Reason.LOCAL)  # noqa: PT017 - the call may also succeed
         if self.is_running:
             self._save(self.data)
 
@@ -138,9 +140,9 @@ class Deployment:
         self.run_backup()
 
     def begin_epoch(self, wish=None, *, is_interrupted=False):
-        """Lose the quorum, and begin the next epoch if the controller allows it. `wish` makes a manual request.
+        """Lose the quorum, and start the next epoch if the controller allows it. `wish` adds a manual request.
 
-        An interrupted epoch is in the record, but the member keeps its previous data.
+        With `is_interrupted`, the controller records the new epoch, but the member keeps its previous data.
         """
         self.is_running = False
         for _ in range(2):  # an empty volume is filled only after the controller's first request
@@ -165,7 +167,7 @@ class Deployment:
     def lose_member(self):
         self.data, self.is_running = None, False
 
-    # In place of `Follower` and `Downloader`
+    # Methods that stand in for `Follower` and `Downloader`
 
     def read_count(self):
         if not self.is_running:

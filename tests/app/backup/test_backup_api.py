@@ -1,4 +1,4 @@
-"""The responses to requests that fail."""
+"""The backup API's error responses."""
 
 from unittest.mock import Mock
 

@@ -1,4 +1,4 @@
-"""The follower, without etcd. In `tests/members`, it follows real members."""
+"""Tests of the follower with a mocked etcd. `tests/members` tests it with real members."""
 
 import os
 from unittest.mock import MagicMock, Mock

@@ -1,4 +1,4 @@
-"""Properties of `History`, in random sequences of events. A failed test prints its sequence."""
+"""Property tests of `History` with random event sequences. A failing test prints its sequence."""
 
 import random
 
@@ -10,7 +10,7 @@ from tests.app.backup.simulated_deployments import Deployment, InMemoryBucket
 SEEDS = range(300)
 EVENTS_PER_SEED = 40
 
-# The events that need no operator, each with its weight.
+# The events that happen without an operator, each with its relative probability.
 EVENTS = {
     "count": 1,
     "count_and_upload": 5,
@@ -70,7 +70,7 @@ def test_later_data_are_never_adopted_without_merge(tmp_path):
             elif event != "merge":
                 getattr(deployment, event)()
             elif bucket.is_reachable and deployment.status["has_other_history"]:
-                deployments, merges = [deployment], merges + 1  # the others have to stop first
+                deployments, merges = [deployment], merges + 1  # a merge requires the other deployments to stop first
                 assert_merge_keeps_both_histories(deployment, bucket, interruptions=rng.randrange(2))
 
             assert not unexpected_losses(deployment), f"seed {seed}: {events}"
@@ -91,8 +91,8 @@ def assert_merge_keeps_both_histories(deployment, bucket, interruptions=0):
 def unexpected_losses(deployment):
     """Return the overwritten data, except in two documented cases.
 
-    A new volume can't judge earlier epochs. And if a cluster keeps counting after a failover, only its own deployment
-    reports that.
+    First, a new volume can't tell which history earlier epochs belong to. Second, if the old cluster keeps counting
+    after a failover, only the old deployment reports the conflict.
     """
     overwritten, deployment.overwritten = deployment.overwritten, []
     return [

@@ -1,4 +1,4 @@
-"""Snapshots that backup rejects. The tests in `tests/members` take real ones."""
+"""Snapshots that the backup service rejects. The tests in `tests/members` take real snapshots."""
 
 import hashlib
 from types import SimpleNamespace

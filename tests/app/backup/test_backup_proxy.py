@@ -1,4 +1,4 @@
-"""The bucket's errors name a proxy exactly when obstore uses it."""
+"""Bucket errors name a proxy if and only if obstore uses that proxy."""
 
 import os
 from types import SimpleNamespace

@@ -1,4 +1,4 @@
-"""Backup as its clients see it, with an etcd in memory and real files."""
+"""Tests of the backup service through its HTTP API, with an in-memory etcd and real files."""
 
 import errno
 import hashlib
@@ -26,7 +26,7 @@ from tests.waiting import wait_until
 
 
 class Member:
-    """A client of the etcd in memory. Its snapshots have only the number of their revision."""
+    """A client for the in-memory etcd. Its snapshots contain only their revision number."""
 
     def __init__(self, store):
         self._store = store
@@ -54,7 +54,7 @@ class Member:
 
 
 class Watch:
-    """Yields revisions as they are made, until it is closed."""
+    """A watch that yields revisions as they are written, until it is closed."""
 
     def __init__(self, store, start, cluster):
         self._store, self._next, self._cluster = store, start, cluster
@@ -74,7 +74,10 @@ class Watch:
 
 @pytest.fixture
 def start(store, tmp_path, clock, monkeypatch):
-    """Start backup, and return a client of it. Snapshots are due every five minutes of a clock that tests advance."""
+    """Return a function that starts the backup service and returns a test client.
+
+    Snapshots are due every five minutes on the fake clock, which tests advance.
+    """
     for module in (follower, member_snapshot):
         monkeypatch.setattr(module, "MemberClient", lambda *_, **__: Member(store))
     monkeypatch.setattr(follower, "EtcdClient", lambda *_: Member(store))
@@ -82,7 +85,7 @@ def start(store, tmp_path, clock, monkeypatch):
     monkeypatch.setattr(service, "_LOOP_INTERVAL", 0.1)
     monkeypatch.setattr(volume_check, "_INTERVAL", 0.1)
     monkeypatch.setattr(service, "time", SimpleNamespace(monotonic=clock))
-    monkeypatch.setattr("backup.snapshots.MIN_FREE_SHARE", 0)  # however full this machine is
+    monkeypatch.setattr("backup.snapshots.MIN_FREE_SHARE", 0)  # ignore how full this machine's disk is
     (tmp_path / "volume").mkdir()
     settings = Settings(
         pod="pod",
@@ -94,7 +97,7 @@ def start(store, tmp_path, clock, monkeypatch):
     with ExitStack() as stack:
 
         def run():
-            stack.close()  # stop the previous one
+            stack.close()  # stop the previously started service
             client = TestClient(create_app(stack.enter_context(closing(Backup(settings, Metrics())))))
             wait_until(lambda: journal_status(client))
             return client
@@ -104,7 +107,7 @@ def start(store, tmp_path, clock, monkeypatch):
 
 @pytest.fixture
 def client(start):
-    """A client of backup, once that has its first snapshot."""
+    """A test client for a backup service that has taken its first snapshot."""
     client = start()
     wait_until(lambda: journal_status(client)["complete_at"])
     return client
@@ -112,7 +115,7 @@ def client(start):
 
 @pytest.fixture
 def wait_for_passes(monkeypatch):
-    """Wait until backup has checked several times whether a snapshot is due."""
+    """Return a function that waits until the backup service has checked several times whether a snapshot is due."""
     end_of_pass = Mock()
     monkeypatch.setattr(Backup, "_verify_next", end_of_pass)
 
@@ -132,12 +135,12 @@ def snapshot_reasons(client):
 
 
 def journal_status(client):
-    """Return how far the journal goes."""
+    """Return the journal's status from the overview."""
     return client.simulate_get("/snapshots").json.get("log", {})
 
 
 def has_all_revisions(client, store, number=-1):
-    """Return whether a snapshot, by default the newest, and the journal after it have each revision once."""
+    """Return whether a snapshot (by default the newest) plus the journal cover each revision exactly once."""
     content = client.simulate_get("/snapshots").json
     snapshot = content["snapshots"][number]
     lines = client.simulate_get(f"/journals/{snapshot['name']}").content.splitlines(keepends=True)
@@ -198,7 +201,7 @@ def test_old_snapshots_are_deleted_with_their_journal(client, clock, store, tmp_
     wait_until(lambda: {path.name[:7] for path in before if not path.exists()} == {"snapsho", "journal"})
     assert len(listed_snapshots(client)) == 12 + 1
     assert (listed_snapshots(client)[0], first in listed_snapshots(client)) == (needed, False)
-    wait_until(lambda: has_all_revisions(client, store, -3))  # the newest two may turn out to be damaged
+    wait_until(lambda: has_all_revisions(client, store, -3))  # the newest two snapshots may turn out to be damaged
 
 
 def test_file_is_sent_whole_or_in_ranges(client):
@@ -224,7 +227,7 @@ def test_overview_reports_hanging_volume(client, store, monkeypatch, tmp_path):
     monkeypatch.setattr(volume_check, "_MAX_DURATION", 0.1)
     check_file = tmp_path / "volume" / "volume-check"
     check_file.unlink(missing_ok=True)
-    wait_until(check_file.exists)  # the check before this one may still use the long duration
+    wait_until(check_file.exists)  # a check that started earlier may still use the long timeout
     is_working = threading.Event()
     with monkeypatch.context() as hung:
         hung.setattr(os, "fsync", lambda _: is_working.wait())
@@ -237,7 +240,7 @@ def test_overview_reports_hanging_volume(client, store, monkeypatch, tmp_path):
 
 
 def test_journal_has_no_gap_after_etcd_outage(client, store):
-    store.put(b"c/", b"1st")  # invalid, as only a person would write it
+    store.put(b"c/", b"1st")  # an invalid value, as after a manual edit
     wait_until(lambda: has_all_revisions(client, store))
     for revision in range(5):
         store.put(b"n/", b"%d" % revision)

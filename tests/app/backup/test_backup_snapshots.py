@@ -17,7 +17,7 @@ NOW = datetime.now(UTC)
 
 @pytest.fixture
 def add(tmp_path):
-    """Add a snapshot to the volume, as backup does."""
+    """Add a snapshot to the volume, as the backup service does."""
     (tmp_path / "volume").mkdir()
     (tmp_path / "taken").write_bytes(b"database")
 

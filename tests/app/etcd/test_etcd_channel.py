@@ -1,4 +1,4 @@
-"""The pings by which a connection notices that its member is lost."""
+"""The keepalive pings that detect a lost member."""
 
 import socket
 import threading

@@ -1,4 +1,4 @@
-"""The errors of calls to etcd, and how the client continues. `tests/members` has the tests with real members."""
+"""The etcd client's error handling and failover. `tests/members` has the tests with real members."""
 
 import random
 import socket
@@ -64,7 +64,7 @@ def test_call_after_failure_goes_to_another_member(start, connect, caplog, statu
 
 
 def test_client_leaves_member_that_is_down_or_hangs(start, connect, unused_port):
-    with socket.create_server(("127.0.0.1", 0)) as hanging:  # connections are made, but nothing reads from them
+    with socket.create_server(("127.0.0.1", 0)) as hanging:  # accepts connections, but never reads from them
         client = connect(f"127.0.0.1:{unused_port}", f"127.0.0.1:{hanging.getsockname()[1]}", start())
         for _ in range(2):
             with pytest.raises(EtcdUnavailableError):
@@ -78,7 +78,7 @@ def test_client_leaves_member_that_is_down_or_hangs(start, connect, unused_port)
         (grpc.StatusCode.OUT_OF_RANGE, CompactedError),
         (grpc.StatusCode.INVALID_ARGUMENT, EtcdRefusedError),
         (grpc.StatusCode.NOT_FOUND, EtcdRefusedError),
-        # etcd applies the transaction that fills the database, but answers it with this error.
+        # etcd applies the transaction that fills the database, but still returns this error.
         (grpc.StatusCode.RESOURCE_EXHAUSTED, EtcdUnavailableError),
     ],
 )
@@ -109,7 +109,7 @@ def test_status_moves_client_to_the_leader(start, connect):
 
 
 def test_watch_on_closed_client_raises_error(start, connect):
-    """If a stub were created then, gRPC would crash the process."""
+    """Creating a stub on the closed channel would make gRPC crash the process."""
     client = connect(start())
     client.transact(TxnRequest())
     client.close()
@@ -143,7 +143,7 @@ def test_server_with_invalid_certificate_gets_no_request(start, connect, identit
 
 
 def test_channel_is_not_closed_while_stubs_are_made(unused_port, monkeypatch):
-    """gRPC would end the process with a segmentation fault."""
+    """Closing the channel while stubs are being created would make gRPC segfault."""
     client = EtcdClient([Endpoint("127.0.0.1", unused_port)])
     closer, has_waited = threading.Thread(target=client.close), []
 

@@ -1,4 +1,4 @@
-"""The watch, on a server that speaks etcd's protocol. `tests/members` tests with real members how a watch ends."""
+"""Tests of the watch against a fake etcd server. `tests/members` uses real members to test how a watch ends."""
 
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -16,7 +16,7 @@ from etcd.watch import Watch
 
 
 class Member(WatchServicer):
-    """Has revisions 1 to 9, each of which wrote two keys. A message has at most three of them."""
+    """A fake member with revisions 1 to 9, each of which wrote two keys. A message holds at most three revisions."""
 
     def __init__(self):
         self.starts = []

@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 
 
 def logged_lines(program, level="info"):
-    """Run a program that logs from this level on, and return its lines on stdout."""
+    """Run a program with this log level, and return the parsed JSON lines from its stdout."""
     setup = f"import logging; from service import logs; logs.set_up({level!r}, 'pod-1'); log = logging.getLogger('a.b')"
     result = subprocess.run(
         [sys.executable, "-c", f"{setup}\n{program}"],

@@ -54,7 +54,7 @@ def test_probes_are_answered_beside_thousand_idle_connections(unused_port):
         return connection.getresponse().read()
 
     with ExitStack() as stack:
-        # It has another address than the idle ones, and is slow to send its request.
+        # The kubelet connects from a different address than the idle clients, and is slow to send its request.
         kubelet = stack.enter_context(closing(HTTPConnection("::1", unused_port, timeout=60)))
         kubelet.connect()
         for number in range(1000):

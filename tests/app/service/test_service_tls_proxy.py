@@ -31,7 +31,7 @@ def server_behind_proxy(identities):
 
 
 def send_request(server, client, request=REQUEST):
-    """Send a request by TLS, and return all that the client receives."""
+    """Send a request over TLS, and return everything that the client receives."""
     context = client.client_context if isinstance(client, Identity) else client
     with (
         socket.create_connection((POD_IP, server.port), 10) as connection,
