@@ -49,7 +49,9 @@ class Maintenance:
         except EtcdError as error:
             _log.warning("can't set up users or clear alarms on %s, will retry: %s", member_name(leader), error)
         if quorum.no_space and time.monotonic() - self._last_free_space_run > _FREE_SPACE_INTERVAL:
-            self._thread = threading.Thread(target=self._free_space, args=(quorum, facts), name="room", daemon=True)
+            self._thread = threading.Thread(
+                target=self._free_space, args=(quorum, facts), name="free-space", daemon=True
+            )
             self._thread.start()
 
     def _free_space(self, quorum: QuorumFacts, facts: Facts) -> None:

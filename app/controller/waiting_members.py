@@ -11,21 +11,21 @@ from member.messages import CONTROLLER_TIMEOUT, Order, Report, Wait
 # less than CONTROLLER_TIMEOUT, after which the member would act as if there were no controller.
 _MAX_WAIT = CONTROLLER_TIMEOUT / 2
 
-_Question = TypeVar("_Question")
+_Request = TypeVar("_Request")
 _Answer = TypeVar("_Answer")
 
 
-class _PendingQuestions(Generic[_Question, _Answer]):
+class _PendingRequests(Generic[_Request, _Answer]):
     """The members' pending requests of one kind, at most one per member. Thread-safe."""
 
     def __init__(self, changed: threading.Condition) -> None:
         """`changed` is notified whenever a request arrives."""
         self._changed = changed
-        self._pending: dict[int, tuple[_Question, Future[_Answer | None]]] = {}
+        self._pending: dict[int, tuple[_Request, Future[_Answer | None]]] = {}
 
-    def ask(self, member: int, question: _Question) -> _Answer | None:
+    def ask(self, member: int, request: _Request) -> _Answer | None:
         """Wait for the answer. Returns None on timeout, or if the member has sent a newer request."""
-        waiting = question, Future[_Answer | None]()
+        waiting = request, Future[_Answer | None]()
         with self._changed:
             if previous := self._pending.get(member):
                 previous[1].set_result(None)
@@ -39,16 +39,16 @@ class _PendingQuestions(Generic[_Question, _Answer]):
                     del self._pending[member]
             return None
 
-    def pending(self) -> dict[int, _Question]:
+    def pending(self) -> dict[int, _Request]:
         """Return the unanswered requests, by member."""
         with self._changed:
-            return {member: question for member, (question, _) in self._pending.items()}
+            return {member: request for member, (request, _) in self._pending.items()}
 
-    def answer(self, questions: Mapping[int, _Question], answers: Mapping[int, _Answer]) -> None:
+    def answer(self, requests: Mapping[int, _Request], answers: Mapping[int, _Answer]) -> None:
         """Answer these requests. A request is skipped if its member has sent a different request since."""
         with self._changed:
-            for member, question in questions.items():
-                if member in self._pending and self._pending[member][0] == question:
+            for member, request in requests.items():
+                if member in self._pending and self._pending[member][0] == request:
                     self._pending.pop(member)[1].set_result(answers[member])
 
 
@@ -57,8 +57,8 @@ class WaitingMembers:
 
     def __init__(self) -> None:
         self._changed = threading.Condition()
-        self._starts = _PendingQuestions[Report, Order](self._changed)
-        self._stops = _PendingQuestions[str, bool](self._changed)
+        self._starts = _PendingRequests[Report, Order](self._changed)
+        self._stops = _PendingRequests[str, bool](self._changed)
 
     def wait_for_report(self, timeout: float) -> None:
         """Wait until a member has a pending request, but at most `timeout` seconds."""

@@ -14,7 +14,7 @@ SECONDS_PER_PASS = MEMBER_TIMEOUT / 5
 
 
 @contextmanager
-def following(rules):
+def patched_rules(rules):
     """Make all controllers use these rules for their decisions and for etcd maintenance, and disable their logging."""
 
     def decide(record, facts, token):

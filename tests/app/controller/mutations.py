@@ -20,9 +20,9 @@ from tests.app.controller.simulation import Rules
 FLAGS = {
     "the record is written by compare-and-set": "compares_when_writing",
     "etcd's list is changed only if it is still as observed": "compares_lists",
-    "a data dir is activated only when it is complete": "builds_beside",
+    "a data dir is activated only when it is complete": "activates_when_complete",
     "members don't compare their data when they start": "starts_without_comparing",
-    "a killed program does not mean damaged data": "forgives_kills",
+    "a killed program does not mean damaged data": "distinguishes_kills_from_damage",
 }
 
 # Rules that are disabled by editing the source. Each entry has the module, a source fragment, and its replacement.
@@ -205,7 +205,7 @@ SOURCE_EDITS = {
 }
 
 SCRIPTS = {
-    "etcd's list is changed only if it is still as observed": scripts.late_change_of_the_list,
+    "etcd's list is changed only if it is still as observed": scripts.late_membership_change,
     "a seed may begin its epoch until its pod is replaced": scripts.late_order_to_begin,
 }
 FOUND_AT_RANDOM = [rule for rule in [*FLAGS, *SOURCE_EDITS] if rule not in SCRIPTS]

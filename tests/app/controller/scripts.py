@@ -5,13 +5,13 @@ from collections import Counter
 from contextlib import closing
 
 from controller.record import Wish
-from tests.app.controller.controller_process import following
+from tests.app.controller.controller_process import patched_rules
 from tests.app.controller.simulation import EVENTS, World, restore_copies
 
 
 def run_script(script, rules):
     """Run a script on a cluster of five healthy members, and then let both controllers continue."""
-    with following(rules), closing(World(random.Random(0), Counter(), rules)) as world:
+    with patched_rules(rules), closing(World(random.Random(0), Counter(), rules)) as world:
         assert (world.members_wanted, world.miss_rate, world.is_settled()) == (5, 0, True)
         script(world, *world.controllers)
         for _ in range(100):
@@ -29,7 +29,7 @@ def _run_until(process, is_done):
     raise AssertionError("the controller does not do what the script expects")
 
 
-def late_change_of_the_list(world, late, other):
+def late_membership_change(world, late, other):
     """Each controller removes a member. Two of the remaining three members miss a restore, but could form a quorum."""
     world.members_wanted = 1
     _run_until(late, lambda: world.version == 1)
@@ -51,7 +51,7 @@ def late_order_to_begin(world, late, other):
     _run_until(other, lambda version=world.version: world.version > version)
 
 
-def old_copy_after_wrong_data(world, controller, _):
+def old_copy_after_corruption(world, controller, _):
     """etcd-2 is corrupt and is replaced. Later, etcd-1's volume is restored from an old copy, so it is replaced too."""
 
     def settle():

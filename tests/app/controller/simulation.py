@@ -34,7 +34,7 @@ from member.messages import (
     Start,
     Wait,
 )
-from tests.app.controller.controller_process import ControllerProcess, following
+from tests.app.controller.controller_process import ControllerProcess, patched_rules
 from tests.app.controller.simulated_etcd import Cluster, DataDir
 
 SNAPSHOT = "a snapshot"
@@ -60,9 +60,9 @@ class Rules(NamedTuple):
     observer: object = Observer
     compares_when_writing: bool = True
     compares_lists: bool = True
-    builds_beside: bool = True
+    activates_when_complete: bool = True
     starts_without_comparing: bool = True
-    forgives_kills: bool = True
+    distinguishes_kills_from_damage: bool = True
 
 
 class Observation(NamedTuple):
@@ -203,7 +203,7 @@ class Member:
         if order.source and not source:
             return
         self.preparing = order, source
-        if not self.world.rules.builds_beside:
+        if not self.world.rules.activates_when_complete:
             self.replace_data_dir(DataDir(None, order.epoch))
             self.data_dir.is_complete = False
 
@@ -736,7 +736,7 @@ def _kill_seed(world, _):
     for member in world.members:
         if member.preparing:
             _, source = member.preparing
-            if source and source is not world.backup and not world.rules.forgives_kills:
+            if source and source is not world.backup and not world.rules.distinguishes_kills_from_damage:
                 source.is_reported_damaged = True
             member.preparing = None
 
@@ -887,7 +887,7 @@ HELP_STEPS = ("no help", "nodes replaced", "a restore", "an empty restore")
 def run_schedule(seed, rules, event_counts=None):
     """Run random events, then have the cluster recover. Raises ViolationError."""
     rng, event_counts = random.Random(seed), Counter() if event_counts is None else event_counts
-    with following(rules), closing(World(rng, event_counts, rules)) as world:
+    with patched_rules(rules), closing(World(rng, event_counts, rules)) as world:
         _run_events(world, rng)
         _recover(world, event_counts)
         if rng.random() < 0.2:
@@ -897,7 +897,7 @@ def run_schedule(seed, rules, event_counts=None):
             rng.choice([_restore_volumes, _restore_volumes, _lose_everything])(world, rng)
             _recover(world, Counter())
         elif rng.random() < 0.2:
-            _meet_other_history(world, rng)
+            _diverge_history(world, rng)
             _recover(world, Counter())
 
 
@@ -978,7 +978,7 @@ def _lose_everything(world, rng):
     _run_some(world, rng, RATES | dict.fromkeys(faults, 0.5), 100)
 
 
-def _meet_other_history(world, rng):
+def _diverge_history(world, rng):
     """Stop a healthy cluster, let another deployment continue the count, and start the cluster's pods again.
 
     The controller stays reachable throughout, because members would otherwise start on their own.

@@ -392,14 +392,14 @@ OTHER_HISTORY = BucketFacts(5, may_have_count=True, has_other_history=True, is_r
     ],
     ids=["later epoch", "earlier epoch", "no answer"],
 )
-def test_only_a_later_history_holds_members(bucket, starts):
+def test_only_a_later_history_blocks_member_starts(bucket, starts):
     members = {member: waiting(member, DataVersion(4)) for member in range(3)}
     decision = decide_on(members, backup=replace(BACKUP, bucket=bucket))
     assert decision.orders == (dict.fromkeys(range(3), Start()) if starts else {})
     assert ("run `ha-counter restore latest`" in decision.message) == decision.is_urgent == (not starts)
 
 
-def test_merge_stops_no_member_without_the_bucket():
+def test_merge_with_unreadable_bucket_stops_no_member():
     backup = replace(BACKUP, bucket=replace(OTHER_HISTORY, is_readable=False, problem="it is away."))
     decision = decide_on(RUNNING, record_with(Wish.CONTINUE), quorum=QUORUM, backup=backup)
     assert not decision.has_effects
@@ -485,7 +485,7 @@ def test_missing_snapshot_does_not_stop_a_running_cluster():
     [{}, {1: WITHOUT_VOLUME}, {1: waiting(1)}, {1: waiting(1, DataVersion(4, 0))}],
     ids=["no answer", "no volume", "no data", "damaged data"],
 )
-def test_lost_member_as_source_costs_no_quorum(quorum, source):
+def test_restore_from_lost_member_keeps_quorum(quorum, source):
     decision = decide_on({0: RUNNING[0], 2: RUNNING[2], **source}, record_with(Wish.MEMBER, member=1), quorum=quorum)
     assert (decision.actions, SetAside() in decision.orders.values()) == ((), False)
     assert "can't restore from etcd-1" in decision.message
@@ -495,7 +495,7 @@ def test_missing_snapshot_resets_nobody_during_an_election():
     assert not decide_on(RUNNING, record_with(Wish.SNAPSHOT, snapshot="other")).has_effects
 
 
-def test_healthy_member_as_source_resets_all():
+def test_restore_from_healthy_member_restarts_all():
     decision = decide_on(RUNNING, record_with(Wish.MEMBER, member=1), quorum=QUORUM)
     assert decision.restarted == {0, 1, 2}
 

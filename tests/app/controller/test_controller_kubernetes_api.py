@@ -96,15 +96,15 @@ def test_record_is_written_only_over_version_read(api, server):
 
 
 @pytest.fixture
-def reach(tmp_path, monkeypatch, unused_port):
+def read_record_from_eks(tmp_path, monkeypatch, unused_port):
     """A function that reads the record from a server whose CA certificate is like that of Amazon EKS."""
     (token := tmp_path / "token").write_text("token")
     monkeypatch.setattr(incluster_config, "SERVICE_TOKEN_FILENAME", str(token))
     monkeypatch.setattr(client.Configuration, "_default", None)
     monkeypatch.setenv("HTTPS_PROXY", f"http://127.0.0.1:{unused_port}")  # the client must ignore this proxy
 
-    def reach(authority="", host="127.0.0.1"):
-        monkeypatch.setattr(incluster_config, "SERVICE_CERT_FILENAME", authority or str(trusted))
+    def read_record_from_eks(ca_file="", host="127.0.0.1"):
+        monkeypatch.setattr(incluster_config, "SERVICE_CERT_FILENAME", ca_file or str(trusted))
         monkeypatch.setenv("KUBERNETES_SERVICE_HOST", host)
         return KubernetesApi("members").read_record()[0]
 
@@ -112,18 +112,18 @@ def reach(tmp_path, monkeypatch, unused_port):
         monkeypatch.setenv("KUBERNETES_SERVICE_PORT", str(server.port))
         response = json_answer({"data": encode_record(RECORD, "me 1")})
         server.answers["GET /api/v1/namespaces/members/configmaps/etcd-cluster"] = response
-        yield reach
+        yield read_record_from_eks
 
 
-def test_eks_authority_is_accepted_and_proxy_is_ignored(reach):
-    assert reach() == RECORD
+def test_eks_ca_is_accepted_and_proxy_is_ignored(read_record_from_eks):
+    assert read_record_from_eks() == RECORD
 
 
-def test_server_with_wrong_certificate_is_rejected(reach):
+def test_server_with_wrong_certificate_is_rejected(read_record_from_eks):
     with pytest.raises(UnavailableError, match="unable to get local issuer certificate"):
-        reach(authority=certifi.where())
+        read_record_from_eks(ca_file=certifi.where())
     with pytest.raises(UnavailableError, match="certificate is not valid for 'localhost'"):
-        reach(host="localhost")
+        read_record_from_eks(host="localhost")
 
 
 def container(name, reason=None, restarts=0, waiting=None, code=1, ready=False):

@@ -4,7 +4,7 @@ import pytest
 
 from tests.app.controller.explore import explore
 from tests.app.controller.mutations import FOUND_AT_RANDOM, SCRIPTS, find_violation, rules_without
-from tests.app.controller.scripts import old_copy_after_wrong_data, run_script
+from tests.app.controller.scripts import old_copy_after_corruption, run_script
 from tests.app.controller.simulation import Rules, ViolationError
 
 
@@ -22,11 +22,11 @@ def test_leaving_out_any_rule_breaks_an_invariant(rule):
 
 
 @pytest.mark.parametrize("rule", SCRIPTS)
-def test_rare_order_of_events_needs_its_rule(rule):
+def test_rare_event_sequence_needs_its_rule(rule):
     run_script(SCRIPTS[rule], Rules())
     with pytest.raises(ViolationError):
         run_script(SCRIPTS[rule], rules_without(rule))
 
 
-def test_restored_volume_is_replaced_after_member_with_wrong_data():
-    run_script(old_copy_after_wrong_data, Rules())
+def test_restored_volume_is_replaced_after_corrupt_member():
+    run_script(old_copy_after_corruption, Rules())

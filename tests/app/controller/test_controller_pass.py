@@ -74,13 +74,13 @@ def cluster():
     return FakeCluster()
 
 
-def make(cluster, *reports, backup=BackupFacts()):  # noqa: B008 - frozen
+def make_controller(cluster, *reports, backup=BackupFacts()):  # noqa: B008 - frozen
     waiting_members = AskingMembers({report.member: report for report in reports})
     return Controller("me", cluster, cluster, lambda _: backup, waiting_members, Metrics()), waiting_members
 
 
 def test_record_is_written_before_acting_even_if_unchanged(cluster):
-    controller, _ = make(cluster, WITHOUT_DATA)
+    controller, _ = make_controller(cluster, WITHOUT_DATA)
     controller.reconcile_once()
     cluster.calls.clear()
     cluster.cluster_ids = {0: 7, 2: 7}
@@ -94,24 +94,24 @@ def test_record_is_written_before_acting_even_if_unchanged(cluster):
 def test_advice_names_the_namespace(cluster):
     cluster.cluster_ids, cluster.quorum = {}, None
     reports = [replace(WITHOUT_DATA, member=member, pod=uid) for member, uid in UIDS.items()]
-    controller, _ = make(cluster, *reports, backup=BackupFacts(is_empty=False))
+    controller, _ = make_controller(cluster, *reports, backup=BackupFacts(is_empty=False))
     controller.reconcile_once()
     assert controller.status["says"].endswith("`ha-counter restore --empty --count continue --namespace shop`")
 
 
 def test_nothing_happens_if_record_changed_meanwhile(cluster):
-    controller, waiting_members = make(cluster, WITHOUT_DATA)
+    controller, waiting_members = make_controller(cluster, WITHOUT_DATA)
     cluster.cluster_ids = {0: 7, 2: 7}
     cluster.write_record = lambda *_: False
     controller.reconcile_once()
     assert (cluster.calls, waiting_members.orders) == (["read"], {})
 
 
-def test_join_waits_if_the_list_just_changed(cluster):
+def test_join_waits_if_membership_just_changed(cluster):
     added = ListedMember(109, 1, is_voter=False, is_unstarted=True)
     cluster.cluster_ids = {0: 7}
     cluster.quorum = replace(QUORUM, listed_members=(QUORUM.listed_members[0], added))
-    controller, waiting_members = make(cluster, WITHOUT_DATA, replace(WITHOUT_DATA, member=2, pod=UIDS[2]))
+    controller, waiting_members = make_controller(cluster, WITHOUT_DATA, replace(WITHOUT_DATA, member=2, pod=UIDS[2]))
     controller.reconcile_once()
     assert (cluster.calls[2:], waiting_members.orders) == ([Add(2)], {})
     cluster.changes_to_refuse = 1
@@ -121,7 +121,7 @@ def test_join_waits_if_the_list_just_changed(cluster):
 
 def test_only_first_change_that_etcd_accepts_is_made(cluster):
     cluster.kubernetes, cluster.changes_to_refuse = replace(KUBERNETES, members_wanted=1), 1
-    controller, _ = make(cluster)
+    controller, _ = make_controller(cluster)
     controller.reconcile_once()
     assert [change.member_id for change in cluster.calls[2:]] == [101, 102]
 
@@ -130,7 +130,7 @@ def test_only_first_change_that_etcd_accepts_is_made(cluster):
 def test_epoch_begins_only_if_seed_still_asks(cluster, later_reports):
     cluster.cluster_ids, cluster.quorum = {}, None
     reports = [Report(member, pod) for member, pod in UIDS.items()]
-    controller, waiting_members = make(cluster, *reports)
+    controller, waiting_members = make_controller(cluster, *reports)
     successive_reports = [waiting_members.reports(), later_reports]
     waiting_members.reports = lambda: successive_reports.pop(0)
     controller.reconcile_once()
@@ -141,7 +141,7 @@ def test_next_epoch_waits_for_recently_answering_member(cluster, monkeypatch):
     cluster.record = Record(1, 7, frozenset(UIDS), size=3)
     cluster.cluster_ids, cluster.quorum = {2: 7}, None
     backup = BackupFacts({"old": DataVersion(1, 5)}, "old", DataVersion(1, 5), is_empty=False)
-    controller, waiting_members = make(cluster, Report(0, "a"), WITHOUT_DATA, backup=backup)
+    controller, waiting_members = make_controller(cluster, Report(0, "a"), WITHOUT_DATA, backup=backup)
     controller.reconcile_once()
     assert cluster.calls[-1] == DeletePod(2, "c"), "etcd-2 must restart to look up the revision of its data"
     cluster.cluster_ids = {}
@@ -158,14 +158,14 @@ def test_next_epoch_does_not_wait_for_voter_without_pod_and_volume(cluster):
     cluster.kubernetes = KubernetesFacts(1, 1, "v", {0: "a"}, {0: Claim("claim")})
     cluster.cluster_ids, cluster.quorum = {}, None
     backup = BackupFacts({"old": DataVersion(1, 5)}, "old", DataVersion(1, 5), is_empty=False)
-    controller, waiting_members = make(cluster, Report(0, "a"), backup=backup)
+    controller, waiting_members = make_controller(cluster, Report(0, "a"), backup=backup)
     controller.reconcile_once()
     assert waiting_members.orders[0].source == "old"
     assert cluster.record.voters == {0}
 
 
 def test_only_the_current_pod_is_allowed_to_stop(cluster):
-    controller, waiting_members = make(cluster)
+    controller, waiting_members = make_controller(cluster)
     waiting_members.asking_to_stop, waiting_members.allow_to_stop = lambda: {1: UIDS[1], 2: "previous pod"}, Mock()
     controller.reconcile_once()
     waiting_members.allow_to_stop.assert_called_once_with({1: UIDS[1]})
@@ -173,7 +173,7 @@ def test_only_the_current_pod_is_allowed_to_stop(cluster):
 
 def test_report_of_previous_pod_is_ignored(cluster):
     cluster.cluster_ids = {0: 7, 2: 7}
-    controller, _ = make(cluster, Report(1, "another", DataVersion(0)))
+    controller, _ = make_controller(cluster, Report(1, "another", DataVersion(0)))
     controller.reconcile_once()
     assert cluster.calls == ["read", "write"], "etcd-1 counts as not answering"
 
@@ -181,14 +181,14 @@ def test_report_of_previous_pod_is_ignored(cluster):
 def test_decision_is_reported_although_kubernetes_fails(cluster):
     cluster.cluster_ids = dict.fromkeys(UIDS, 8)
     cluster.quorum = replace(QUORUM, listed_members=QUORUM.listed_members[:2])
-    controller, _ = make(cluster)
+    controller, _ = make_controller(cluster)
     cluster.act = Mock(side_effect=UnavailableError("no answer"))
     controller.reconcile_once()
     assert "missing or unhealthy members: etcd-2" in controller.status["says"]
 
 
 def test_controller_idles_only_while_all_is_well(cluster):
-    controller, waiting_members = make(cluster)
+    controller, waiting_members = make_controller(cluster)
     idle_waits = []
     waiting_members.wait_for_report = idle_waits.append
 

@@ -131,12 +131,14 @@ def test_next_order_clears_reported_problem(server, start, tmp_path, monkeypatch
     assert [bool(report.trouble) for report in reports(server)] == [False, True, False]
 
 
-@pytest.mark.parametrize(("has_data", "silence", "order"), [(True, 60, Start), (True, 0, Wait), (False, 60, Wait)])
-def test_only_member_with_data_starts_without_controller(member, tmp_path, has_data, silence, order):
+@pytest.mark.parametrize(
+    ("has_data", "seconds_without_answer", "order"), [(True, 60, Start), (True, 0, Wait), (False, 60, Wait)]
+)
+def test_only_member_with_data_starts_without_controller(member, tmp_path, has_data, seconds_without_answer, order):
     if has_data:
         fill_data_dir(tmp_path / "data", 3)
     waiting_launcher = Launcher(member)
-    waiting_launcher._last_answer_at -= silence
+    waiting_launcher._last_answer_at -= seconds_without_answer
     assert type(waiting_launcher._request_order()) is order
 
 
