@@ -149,10 +149,10 @@ def destroy(arguments: argparse.Namespace) -> None:
     else:
         _destroy_local_cluster(arguments, target, target.layout)
     if target.config["offsiteUrl"]:
-        print(_bucket_stays(target))
+        print(_bucket_kept_notice(target))
 
 
-def _bucket_stays(target: Target) -> str:
+def _bucket_kept_notice(target: Target) -> str:
     url = target.config["offsiteUrl"]
     return (
         f"The bucket{'' if url == ENCRYPTED else f' {url}'} stays as it is. The next `make up` of this stack continues "
@@ -160,7 +160,7 @@ def _bucket_stays(target: Target) -> str:
     )
 
 
-def _describe_copy(target: Target) -> str:
+def _describe_bucket_copy(target: Target) -> str:
     """Describe how recent the bucket's copy is, because it is all that remains after `make destroy`."""
     with contextlib.suppress(CommandError):
         if offsite := (replicas.status(target.kube, target.namespace)["backup"] or {}).get("offsite"):
@@ -194,7 +194,7 @@ def _confirm_deletion(consequence: str, target: Target, *, is_running: bool, yes
     )
     lines = [consequence, counters]
     if target.config["offsiteUrl"]:
-        lines += [_bucket_stays(target), _describe_copy(target) if is_running else _UNKNOWN_COPY]
+        lines += [_bucket_kept_notice(target), _describe_bucket_copy(target) if is_running else _UNKNOWN_COPY]
     text = "\n".join(lines)
     if yes:
         print(text, flush=True)

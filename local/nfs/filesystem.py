@@ -72,7 +72,7 @@ class Filesystem:
 
     def mkdir(self, path: str, mode: int) -> None:
         self._change(lambda client: client.mkdir(self._server_path(path), mode), FileExistsError)
-        self._hand_over(path, mode)
+        self._set_mode_and_owner(path, mode)
 
     def rename(self, old: str, new: str) -> None:
         self._change(lambda client: client.rename(self._server_path(old), self._server_path(new)), FileNotFoundError)
@@ -95,7 +95,7 @@ class Filesystem:
     def create(self, path: str, mode: int, flags: int) -> int:
         # Open for appending, because "w" would truncate a file that another node has just created and written to.
         self._call(lambda client: client.open(self._server_path(path), "ab").close())
-        self._hand_over(path, mode)
+        self._set_mode_and_owner(path, mode)
         return self.open(path, flags)
 
     def open(self, path: str, flags: int) -> int:
@@ -127,7 +127,7 @@ class Filesystem:
         """Return the path on the server."""
         return self._root + path.rstrip("/")
 
-    def _hand_over(self, path: str, mode: int) -> None:
+    def _set_mode_and_owner(self, path: str, mode: int) -> None:
         """Set a new file's mode, and make the caller its owner, if the server allows it.
 
         This is needed because the server sees all requests as coming from one user.
@@ -165,7 +165,7 @@ class Filesystem:
                 self._client = client = self._client or self._connect("")
                 return action(client)
             except (NfsError, OSError) as error:
-                if _is_answer(error):
+                if _is_final_response(error):
                     raise
                 self._client = None
                 if time.monotonic() + RETRY_INTERVAL > deadline:
@@ -182,7 +182,7 @@ class Filesystem:
         )
 
 
-def _is_answer(error: Exception) -> bool:
+def _is_final_response(error: Exception) -> bool:
     """Return whether an error is a final response from the server, rather than a lost connection or session.
 
     A stale file handle is not final, because a new lookup by path shows whether the file still exists.

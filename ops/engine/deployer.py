@@ -94,7 +94,7 @@ class Deployer(ResourceHandler):
                 def report(state: str) -> None:
                     self.stop_if_failed()
                     if self.build_lock.locked():  # the pods may depend on pods whose image is still being built
-                        self.progress.note()
+                        self.progress.record()
                     change.report(state)
 
                 rollout.wait(self.kube, live, report, self.progress)

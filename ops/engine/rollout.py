@@ -20,9 +20,9 @@ class Progress:
     """
 
     def __init__(self) -> None:
-        self.note()
+        self.record()
 
-    def note(self) -> None:
+    def record(self) -> None:
         self._last = time.monotonic()
 
     @property
@@ -38,7 +38,7 @@ def wait(kube: Kube, item: Object, report: Callable[[str], None], progress: Prog
     """
     if item["kind"] not in rollouts.KINDS:
         return
-    progress.note()
+    progress.record()
     max_ready = 0
     while True:
         live = kube.get(item)
@@ -52,7 +52,7 @@ def wait(kube: Kube, item: Object, report: Callable[[str], None], progress: Prog
         # but checking for one lists many events, so that check starts only after half the timeout.
         if ready > max_ready or (idle > TIMEOUT / 2 and rollouts.is_pulling(kube, live)):
             max_ready = max(ready, max_ready)
-            progress.note()
+            progress.record()
         elif idle > TIMEOUT:
             reasons = "; ".join(rollouts.reasons(kube, live)) or "no reason found; see `kubectl logs`"
             raise CommandError(f"{describe(item)}: {state}, and no progress for {TIMEOUT:.0f} s: {reasons}")

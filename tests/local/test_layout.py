@@ -13,7 +13,7 @@ from tools.folders import cache_root, user_state_root
 ALL_CLUSTERS = [Layout(f"cluster-{index}", index, layout.MAX_SIZE) for index in range(MAX_CLUSTERS)]
 
 
-def test_cluster_gets_lowest_free_number():
+def test_cluster_gets_lowest_free_index():
     one, two, _ = [find_or_create(name) for name in ("one", "two", "three")]
     assert find_or_create("two") == find_layout("two") == two
     assert two.index == 1
@@ -55,7 +55,7 @@ def test_cluster_keeps_its_number_of_nodes():
         find_or_create("one", 3)
 
 
-def test_cluster_of_root_is_rejected_for_others(monkeypatch):
+def test_root_owned_cluster_rejects_other_users(monkeypatch):
     find_or_create("test").pki.mkdir()
     assert existing_layout("test") == find_layout("test")
     monkeypatch.setattr("os.access", lambda *_: False)

@@ -119,7 +119,7 @@ def test_outdated_virtual_environment_is_recreated(tmp_path, change):
         ("MAKELEVEL=1 make down STAKC=kind", "STAKC: did you mean STACK?"),
     ],
 )
-def test_mistaken_command_runs_nothing(tmp_path, command, mistake):
+def test_mistyped_command_runs_nothing(tmp_path, command, mistake):
     done = run_with_fake_python(tmp_path, ["sh", "-c", command])
 
     assert (done.returncode, mistake in done.stderr) == (2, True)

@@ -435,7 +435,7 @@ def test_down_asks_before_deleting_the_only_count(command, engine, monkeypatch, 
     assert engine == ["down true", "down true"]
 
 
-def test_down_asks_nothing_if_etcd_answers(command, engine, last_replica, monkeypatch):
+def test_down_does_not_prompt_if_etcd_answers(command, engine, last_replica, monkeypatch):
     questions = answer_questions(monkeypatch, "n")
     monkeypatch.setattr(backup, "take_last_snapshot", lambda *_: True)
     assert command("down", "--context=kind") == 0
@@ -581,14 +581,14 @@ def test_stopped_cluster_of_another_stack_is_kept(command, kube, local_changes, 
 
 
 @pytest.mark.parametrize(
-    ("maker", "message"),
+    ("creator", "message"),
     [("dev", ""), ("mine", "belongs to stack ha-counter/mine"), (None, "belongs to a stack of an earlier release")],
 )
-def test_unmarked_deployment_belongs_to_its_maker(command, kube, monkeypatch, capsys, maker, message):
+def test_unmarked_deployment_belongs_to_its_creator(command, kube, monkeypatch, capsys, creator, message):
     """An earlier release deployed with the Pulumi CLI, and other stacks may have the namespace in their state."""
     kube.put(with_metadata(stateful_set("ha-counter"), uid="17", labels=PART_OF))
     monkeypatch.setattr(pulumi_cli, "path", lambda: "/nowhere/pulumi")
-    monkeypatch.setattr(PulumiCli, "stack_with", lambda _, uid: {"17": maker}[uid])
+    monkeypatch.setattr(PulumiCli, "stack_with", lambda _, uid: {"17": creator}[uid])
     for name in ("down", "delete_state"):
         monkeypatch.setattr(PulumiCli, name, lambda _: None)
 

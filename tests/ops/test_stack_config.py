@@ -149,7 +149,7 @@ def test_set_value_leaves_unusual_file_to_user(file):
         "clients:\n",
     ],
 )
-def test_mistaken_clients_are_rejected_without_quoting(file, lines):
+def test_invalid_clients_error_does_not_leak_token(file, lines):
     shutil.copy(ROOT / "Pulumi.yaml", file.parent)
     file.write_text(f"config:\n  context: a\n  imageDelivery: load\n  {lines}")
 

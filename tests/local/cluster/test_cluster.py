@@ -29,7 +29,7 @@ def test_unsupported_machine_gets_advice(monkeypatch):
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="run the tests of the local cluster on Linux")
-def test_certificates_are_made_once_and_valid(cluster):
+def test_certificates_are_created_once_and_valid(cluster):
     certificates.create(cluster)
     before = cluster.kubeconfig.stat()
     certificates.create(cluster)

@@ -69,7 +69,7 @@ def debootstrap(install):
 
 
 @pytest.mark.usefixtures("debootstrap")
-def test_python_root_is_made_once(monkeypatch):
+def test_python_root_is_built_once(monkeypatch):
     root = images.build_python_root()
     monkeypatch.setenv("THEN", "exit 1")
     assert images.build_python_root() == root
@@ -80,7 +80,7 @@ def test_python_root_is_made_once(monkeypatch):
 
 
 @pytest.mark.usefixtures("debootstrap")
-def test_killed_build_of_python_root_is_repeated():
+def test_killed_build_of_python_root_is_retried():
     code = "from local.cluster import images; images.build_python_root()"
     process = subprocess.run([sys.executable, "-c", code], env={**os.environ, "THEN": "kill -9 $PPID"})
     assert process.returncode == -9

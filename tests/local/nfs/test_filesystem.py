@@ -20,7 +20,7 @@ class Server:
         self.requests = []
         self.down = False
         self.starts = 0
-        self.answers_lost = 0  # this many of the next changes are applied, but their response is lost
+        self.responses_to_lose = 0  # this many of the next changes are applied, but their response is lost
 
     def connect(self, url, **_):
         assert url in ("nfs://server/", "nfs://server/export")
@@ -41,9 +41,9 @@ class FakeClient:
         if self.start != self.server.starts:
             raise NfsOperationOutcomeError(message="recovery=Retry")
 
-    def lose_answer(self):
-        if self.server.answers_lost:
-            self.server.answers_lost -= 1
+    def lose_response(self):
+        if self.server.responses_to_lose:
+            self.server.responses_to_lose -= 1
             raise TimeoutError("deadline exceeded")
 
     def content(self, path):
@@ -65,7 +65,7 @@ class FakeClient:
         self.request(f"unlink {path}")
         self.content(path)
         del self.server.files[path]
-        self.lose_answer()
+        self.lose_response()
 
     def rename(self, old, new):
         self.server.files[new] = self.content(old)
@@ -95,7 +95,7 @@ class FakeClient:
                 raise NfsOSError(message="no space", errno=errno.ENOSPC)
             before = self.content(path)
             self.server.files[path] = before[:offset] + data + before[offset + len(data) :]
-            self.lose_answer()
+            self.lose_response()
             return len(data)
 
         def read_at(offset, size):
@@ -134,7 +134,7 @@ def test_open_file_survives_restart_and_rename(server, files):
     files.write("/part", b"abc", 0, handle)
     files.rename("/part", "/whole")
     server.starts += 1
-    server.answers_lost = 1
+    server.responses_to_lose = 1
 
     files.write("/whole", b"def", 3, handle)  # libfuse passes the file's current name
 
@@ -172,9 +172,9 @@ def test_server_that_stays_down_causes_io_error(server, files):
     assert files.getattr("/")
 
 
-def test_repeated_change_succeeds_after_lost_answer(server, files):
+def test_retried_change_succeeds_after_lost_response(server, files):
     server.files["export/a"] = b""
-    server.answers_lost = 1
+    server.responses_to_lose = 1
 
     files.unlink("/a")
 

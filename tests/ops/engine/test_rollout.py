@@ -116,7 +116,7 @@ def test_stalled_rollout_gives_reasons(stuck):
         ({"reason": "OOMKilled", "exitCode": 137}, "with OOMKilled (137)"),
     ],
 )
-def test_failed_container_gives_its_last_words(stuck, end, reason):
+def test_failed_container_reports_termination_message(stuck, end, reason):
     pod = item("v1", "Pod", "web-1-a")
     pod["status"]["containerStatuses"] = [{"state": {"waiting": {}}, "lastState": {"terminated": end}}]
     stuck.put(pod)
@@ -185,7 +185,7 @@ def test_starting_nfs_server_causes_no_advice(stuck):
     assert rollout_error(stuck).endswith("mount.nfs: Connection refused")
 
 
-def test_stuck_old_pod_comes_with_command(stuck):
+def test_stuck_old_pod_suggests_delete_command(stuck):
     """Kubernetes 1.35.0 to 1.35.3 can leave a StatefulSet's unready pod stuck at the old revision."""
     single = workload({**ROLLED_OUT, "updateRevision": "new"})
     stuck.put({**single, "kind": "StatefulSet", "spec": {**single["spec"], "replicas": 1}})
@@ -219,7 +219,7 @@ def test_first_image_pull_may_take_long(stuck):
     assert len(reports) == 3
 
 
-def test_pod_that_comes_and_goes_is_no_progress(kube, monkeypatch):
+def test_flapping_pod_does_not_count_as_progress(kube, monkeypatch):
     seconds = itertools.count(1.0)
     monkeypatch.setattr(rollout, "time", SimpleNamespace(monotonic=lambda: next(seconds), sleep=lambda _: None))
     monkeypatch.setattr(rollout, "TIMEOUT", 20.0)
@@ -247,7 +247,7 @@ def test_problems_names_unfinished_workload(stuck):
         ("FailedMount", {"status": {"containerStatuses": [{"state": {"running": {}}}]}}),
     ],
 )
-def test_problem_that_is_over_is_no_reason(stuck, reason, later):
+def test_resolved_problem_is_not_reported(stuck, reason, later):
     stuck.put(event("web-1-a", reason, "for a moment"))
     assert "for a moment" in rollout_error(stuck)
     stuck.put(stuck.find("Pod", "web-1-a") | later)
@@ -265,7 +265,7 @@ def test_progress_of_another_workload_extends_wait(kube, monkeypatch):
     def report(state):
         reports.append(state)
         if len(reports) < 100:
-            progress.note()
+            progress.record()
 
     with pytest.raises(CommandError, match="no progress for 20 s"):
         rollout.wait(kube, workload({}), report, progress)
