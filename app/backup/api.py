@@ -65,7 +65,7 @@ class Snapshots(Resource):
             )
         leader = request.get_param("leader")
         if leader is not None and not self._backup.is_leader(leader):
-            raise falcon.HTTPConflict(description=f"{leader[:MAX_QUOTED]} does not lead.")
+            raise falcon.HTTPConflict(description=f"{leader[:MAX_QUOTED]} is not the leader.")
         snapshot = self._backup.take_snapshot(reason)
         response.media, response.status = self._backup.summary.describe(snapshot), falcon.HTTP_201
 
@@ -141,7 +141,7 @@ def _in_blocks(lines: Iterator[bytes]) -> Iterator[bytes]:
 
 
 def _raise_unavailable(request: falcon.Request, _response: falcon.Response, error: Exception, *_: object) -> NoReturn:
-    _log.warning("can't answer %s %s: %s", request.method, request.path, error)
+    _log.warning("can't handle %s %s: %s", request.method, request.path, error)
     raise falcon.HTTPServiceUnavailable(description=str(error), retry_after=1)
 
 
@@ -152,4 +152,4 @@ def _raise_not_found(_request: falcon.Request, _response: falcon.Response, error
 def _raise_unprocessable(
     _request: falcon.Request, _response: falcon.Response, error: Exception, *_: object
 ) -> NoReturn:
-    raise falcon.HTTPUnprocessableEntity(description=f"etcd can't begin with this file: {error}")
+    raise falcon.HTTPUnprocessableEntity(description=f"etcd can't start from this file: {error}")

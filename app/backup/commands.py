@@ -76,8 +76,8 @@ def add_commands(parser: argparse.ArgumentParser) -> None:
     commands = parser.add_subparsers(title="commands", dest="command", metavar="COMMAND")
     helps = {
         "snapshot": "take a snapshot, and verify it",
-        "snapshots": "list the snapshots, and show how far the journal goes",
-        "export": "write a file to stdout from which a deployment can start",
+        "snapshots": "list the snapshots, and show the journal's status",
+        "export": "export a snapshot to stdout, as a file to restore a deployment from",
         "upload": "add a snapshot from stdin, if etcd can start from it",
     }
     parsers = {name: commands.add_parser(name, help=text, description=text) for name, text in helps.items()}

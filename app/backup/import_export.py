@@ -65,7 +65,7 @@ def _read_content(etcd: StandaloneEtcd, revision: int) -> CountAtRevision:
         epoch = parse_epoch(stored).number if stored else FIRST_EPOCH
     except ValueError:
         raise BadDataError(
-            f"it has no data of ha-counter: its key `epoch` is {stored.decode(errors='replace')!r}"
+            f"it contains no ha-counter data: its etcd key `epoch` is {stored.decode(errors='replace')!r}"
         ) from None
     count = keys.parse_total(etcd.read("n/")) or 0  # 0 if it is invalid, as in `read_count`
     return CountAtRevision(epoch, 0, revision, count, datetime.now(UTC)).with_totals(_read_totals(etcd))

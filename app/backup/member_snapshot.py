@@ -36,14 +36,14 @@ def download(endpoints: Sequence[Endpoint], target: Path) -> CountAtRevision:
             return _download_from(endpoint, target)
         except (EtcdError, DataOperationError) as error:
             reasons.append(f"{endpoint.host}: {error}")
-    raise SnapshotError("no member can give a snapshot: " + "; ".join(reasons))
+    raise SnapshotError("no member could provide a snapshot: " + "; ".join(reasons))
 
 
 def _download_from(endpoint: Endpoint, target: Path) -> CountAtRevision:
     with MemberClient(endpoint, timeout=_TIMEOUT) as member:
         status = member.status()
         if not status.leader:
-            raise EtcdUnavailableError("it knows no leader")
+            raise EtcdUnavailableError("it has no leader")
         if status.corrupt:
             raise SnapshotError("members' data differ (alarm CORRUPT), so a snapshot may be wrong")
         # A partitioned member may have stale data, so compare its snapshot's revision with a quorum read.
@@ -51,7 +51,7 @@ def _download_from(endpoint: Endpoint, target: Path) -> CountAtRevision:
         write_verified(member.snapshot(), target)
         revision = revision_of(target)
         if revision < newest_revision:
-            raise EtcdUnavailableError(f"its snapshot ends with revision {revision}, but {newest_revision} is known")
+            raise EtcdUnavailableError(f"its snapshot is stale: revision {revision}, but etcd is at {newest_revision}")
         return read_count(member, revision).with_totals(read_totals(member, revision))
 
 

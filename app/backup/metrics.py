@@ -19,12 +19,12 @@ class Metrics:
         self.snapshot_bytes = self._gauge("snapshot_bytes", "Size of the newest snapshot.")
         self.snapshot_interval = self._gauge("snapshot_interval_seconds", "Time between two scheduled snapshots.")
         self.log_lag = self._gauge("log_lag_seconds", "Time since the journal was last known to be complete.")
-        self.log_bytes = self._gauge("log_bytes", "Size of all files of the journal.")
+        self.log_bytes = self._gauge("log_bytes", "Total size of the journal files.")
         self.passed_over = self._gauge(
             "passed_over", "Snapshots on the volume that can't be used. The log has the reasons."
         )
         self.volume_size = self._gauge("volume_size_bytes", "Size of the volume.")
-        self.volume_free = self._gauge("volume_free_bytes", "Free space on the volume, at most a minute ago.")
+        self.volume_free = self._gauge("volume_free_bytes", "Free space on the volume, measured once a minute.")
 
         reasons = ("schedule", "request", "down", "stop", "epoch", "log", "upload")
         self.snapshots = self._counter(
@@ -33,11 +33,11 @@ class Metrics:
         self.proofs = self._counter("proofs", "Snapshots that were verified.", outcome=("proven", "failed"))
         self.restore_files = self._counter("restore_files", "Attempts to export a file.", outcome=("made", "failed"))
         work_kinds = ("snapshot", "log", "upload", "retention", "volume", "offsite", "offsite_log")
-        self.failures = self._counter("failures", "Times that a kind of work began to fail.", what=work_kinds)
+        self.failures = self._counter("failures", "Times that an operation started to fail.", what=work_kinds)
 
     def add_offsite(self, age: Callable[[], float], reason: Callable[[], str]) -> None:
         """Add the metrics that exist only when a bucket is configured."""
-        description = "Time since the bucket last had everything, or since backup started if it has not since then."
+        description = "Time since the bucket was last up to date, or since startup if that has not happened yet."
         self._gauge("offsite_age_seconds", description).set_function(age)
         self.registry.register(_OffsiteProblem(reason))
 
@@ -61,7 +61,7 @@ class _OffsiteProblem(Collector):
         self._reason = reason
 
     def collect(self) -> Iterator[GaugeMetricFamily]:
-        description = "Always 1. The label says why the copy in the bucket falls behind, or is `none`."
+        description = "Always 1. The `reason` label says why the bucket's copy is out of date, or is `none`."
         family = GaugeMetricFamily("backup_offsite_problem", description, labels=["reason"])
         family.add_metric([self._reason()], 1)
         yield family

@@ -42,9 +42,9 @@ class Problems:
     def begin(self, work: str, error: Exception) -> None:
         if work not in self._reasons:
             self._metrics.failures.labels(work).inc()
-            _log.warning("work on the %s fails, trying again: %s", _TITLES.get(work, work), error)
+            _log.warning("operation failed (%s), retrying: %s", _TITLES.get(work, work), error)
         self._reasons[work] = str(error) or type(error).__name__
 
     def end(self, work: str) -> None:
         if self._reasons.pop(work, None) is not None:
-            _log.info("work on the %s succeeds again", _TITLES.get(work, work))
+            _log.info("operation recovered (%s)", _TITLES.get(work, work))

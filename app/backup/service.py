@@ -105,8 +105,8 @@ class Backup:
         self._require_loaded()
         self._snapshots.needed = needed or self._snapshots.needed
         if self._offsite is not None and self._offsite.is_filling_volume:
-            progress = self._offsite.status()["problem"] or "its log shows the progress"
-            raise SnapshotError(f"backup is looking for newer data in its bucket: {progress}")
+            progress = self._offsite.status()["problem"] or "see its log for the progress"
+            raise SnapshotError(f"the backup service is checking its bucket for newer data: {progress}")
         return self.summary.describe_all()
 
     def is_leader(self, member: str) -> bool:
@@ -140,7 +140,7 @@ class Backup:
         snapshot = self._snapshots.newest() if name == "latest" else self._snapshots.usable.get(name)
         if snapshot is None:
             names = ", ".join(self._snapshots.usable) or "none"
-            raise UnknownSnapshotError(f"There is no snapshot {name[:80]!r}; there are: {names}.")
+            raise UnknownSnapshotError(f"There is no snapshot {name[:80]!r}. Available snapshots: {names}.")
         return snapshot
 
     def verified_file(self, snapshot: Snapshot) -> Path:
@@ -177,7 +177,7 @@ class Backup:
     def totals_in_bucket(self) -> dict[str, int | None]:
         """Return the bucket's current totals, keyed by counter name. Raises FAILURES."""
         if self._offsite is None:
-            raise SnapshotError("backup has no bucket: offsiteUrl is not set")
+            raise SnapshotError("the backup service has no bucket: offsiteUrl is not set")
         return self._offsite.read_totals()
 
     def export(self, name: str) -> dict[str, Any]:
@@ -311,5 +311,6 @@ class Backup:
     def _require_loaded(self) -> None:
         if not self._is_loaded.is_set():
             raise SnapshotError(
-                f"backup has not read its volume yet: {self._problems.of('volume') or 'try again in a few seconds'}"
+                "the backup service has not read its volume yet: "
+                f"{self._problems.of('volume') or 'try again in a few seconds'}"
             )

@@ -65,11 +65,11 @@ class Settings(EtcdSettings):
     offsite_authority: str = variable(
         "OFFSITE_AUTHORITY",
         _matching(r"(?s).*-----BEGIN CERTIFICATE-----.+"),
-        "the certificate of the server's authority, as PEM (default: only public ones are trusted)",
+        "the S3 server's CA certificate, as PEM (default: only public CAs are trusted)",
         "",
     )
-    offsite_access_key_id: str = variable("OFFSITE_ACCESS_KEY_ID", str.strip, "the ID of the bucket's key", "")
-    offsite_secret_access_key: str = variable("OFFSITE_SECRET_ACCESS_KEY", str.strip, "the key's secret", "")
+    offsite_access_key_id: str = variable("OFFSITE_ACCESS_KEY_ID", str.strip, "the bucket's access key ID", "")
+    offsite_secret_access_key: str = variable("OFFSITE_SECRET_ACCESS_KEY", str.strip, "the secret access key", "")
     offsite_owner: str = variable("OFFSITE_OWNER", _matching(_STACK), "this deployment's PROJECT/STACK", "")
     offsite_former_owner: str = variable(
         "OFFSITE_FORMER_OWNER", _matching(_STACK), "the PROJECT/STACK whose bucket this one takes over, if any", ""

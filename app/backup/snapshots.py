@@ -122,7 +122,7 @@ class Snapshots:
         if cluster not in epochs and epoch <= last_epoch:
             raise SnapshotError(
                 f"the volume belongs to another deployment, which is in epoch {last_epoch}, while cluster {cluster:x} "
-                f"is in epoch {epoch}: each deployment needs a volume of its own"
+                f"is in epoch {epoch}: each deployment needs its own volume"
             )
         self.set_epoch(cluster, epoch)
 

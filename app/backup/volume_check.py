@@ -26,7 +26,7 @@ def report_hanging_volume(volume: Path, problems: Problems, stopping: threading.
         is_written = threading.Event()
         threading.Thread(target=_write, args=(volume / _FILE, is_written), name=_FILE, daemon=True).start()
         if not is_written.wait(_MAX_DURATION):
-            problems.begin("volume", TimeoutError(f"backup's volume has not answered for {_MAX_DURATION:.0f} s"))
+            problems.begin("volume", TimeoutError(f"the snapshot volume has not responded for {_MAX_DURATION:.0f} s"))
             is_written.wait()
             problems.end("volume")
 

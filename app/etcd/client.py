@@ -41,12 +41,10 @@ class EtcdClient(MemberClient):
         self._last_answering_index: int | None = None
         self._is_unavailable = False
         self._failures = Counter(
-            f"{program}_etcd_failures", "Calls that etcd refused or did not answer.", ["reason"], registry=registry
+            f"{program}_etcd_failures", "Calls that etcd rejected or did not answer.", ["reason"], registry=registry
         )
         self._failures.labels("certificate")  # initialize to 0, so that alerts also see the first failure
-        self._failovers = Counter(
-            f"{program}_etcd_failovers", "Times that calls moved to another member of etcd.", registry=registry
-        )
+        self._failovers = Counter(f"{program}_etcd_failovers", "Failovers to another etcd member.", registry=registry)
 
     def status(self) -> Status:
         """Return one member's status. Later calls go to the leader, if it can be reached."""

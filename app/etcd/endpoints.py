@@ -61,7 +61,7 @@ def read_settings(settings: type[_Settings], environment: Mapping[str, str]) -> 
     parsed, endpoint_urls = parse_environment(settings, environment), environment[_ENDPOINTS]
     if endpoint_urls.startswith("https:") != (parsed.identity is not None):
         allowed_urls = "http:// without TLS_DIR, https:// with it"
-        raise SettingsError([f"{_ENDPOINTS}={endpoint_urls!r} does not fit TLS_DIR, but must be {allowed_urls}"])
+        raise SettingsError([f"{_ENDPOINTS}={endpoint_urls!r} does not match TLS_DIR: it must be {allowed_urls}"])
     return replace(
         parsed, etcd_endpoints=tuple(replace(one, identity=parsed.identity) for one in parsed.etcd_endpoints)
     )

@@ -128,7 +128,7 @@ class MemberClient:
             return list(self._lease.LeaseKeepAlive(iter([request]), timeout=timeout))  # etcd only offers a stream
 
         if not self._call(send, rpc.LeaseKeepAliveRequest(ID=lease)):
-            raise EtcdUnavailableError("the stream ended without an answer")
+            raise EtcdUnavailableError("the stream ended without a response")
 
     def revoke_lease(self, lease: int) -> None:
         """Revoke a lease and delete its keys."""

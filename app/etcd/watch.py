@@ -78,7 +78,7 @@ class Watch:
             return
         for response in watch:
             if response.header.cluster_id != self._cluster:
-                raise EtcdUnavailableError("the member is of another cluster")
+                raise EtcdUnavailableError("the member belongs to another cluster")
             if response.canceled and response.compact_revision:
                 raise CompactedError(f"the oldest revision is {response.compact_revision}")
             if response.canceled:

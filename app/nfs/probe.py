@@ -66,5 +66,5 @@ if __name__ == "__main__":
         check("127.0.0.1")
     except OSError as error:
         if _connection_count() < _CROWD_SIZE:
-            sys.exit(f"the NFS server does not serve: {error}")
-        print(f"the NFS server has too many connections to accept the probe's: {error}")
+            sys.exit(f"the NFS probe failed: {error}")
+        print(f"the NFS server has too many connections to accept the probe: {error}")

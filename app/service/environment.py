@@ -18,7 +18,7 @@ class SettingsError(Exception):
     """The environment is invalid. The message names every invalid variable, its value and what it must be."""
 
     def __init__(self, problems: Sequence[str]) -> None:
-        super().__init__("\n  ".join(["The environment is wrong:", *problems]))
+        super().__init__("\n  ".join(["Invalid environment variables:", *problems]))
 
 
 def variable(name: str, parse: Callable[[str], _Value], rule: str, default: str | None = None) -> _Value:

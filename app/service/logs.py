@@ -26,7 +26,7 @@ def set_up(level: str, pod: str) -> None:
 
 def _end_process(failure: threading.ExceptHookArgs) -> None:
     thread_name = failure.thread.name if failure.thread else "unknown"
-    logging.critical("the thread %r failed, and the process ends with it", thread_name, exc_info=failure.exc_value)
+    logging.critical("the thread %r failed, so the process is exiting", thread_name, exc_info=failure.exc_value)
     os._exit(1)
 
 

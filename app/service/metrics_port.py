@@ -38,7 +38,7 @@ def serve_metrics(
     if identity is not None:
         gauge = Gauge(
             "ha_counter_certificate_expiry_timestamp_seconds",
-            "Time at which the certificate expires, in seconds since 1970, or 0 if others don't accept it.",
+            "Time at which the certificate expires, as a Unix timestamp, or 0 if peers would reject it.",
             registry=registry,
         )
         gauge.set_function(lambda: _expiry_of(identity))
@@ -60,7 +60,7 @@ def _expiry_of(identity: Identity) -> float:
         return identity.expires_at()
     except CertificateError as error:
         _log.error(
-            "the certificate in %s is not accepted by others: %s. Run `pulumi up` to issue a new one",
+            "the certificate in %s would be rejected by peers: %s. Run `pulumi up` to issue a new one",
             identity.folder,
             error,
         )

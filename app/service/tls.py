@@ -141,7 +141,9 @@ def check_role(certificate: Mapping[str, Any] | None, roles: Collection[str]) ->
     subject = (certificate or {}).get("subject", ())
     role = next((value for part in subject for name, value in part if name == "commonName"), "")
     if role not in roles:
-        raise CertificateError(f"the certificate of {role!r} is not accepted here, only that of {' or '.join(roles)}")
+        raise CertificateError(
+            f"the certificate of {role!r} is not accepted here: the role must be {' or '.join(roles)}"
+        )
 
 
 def etcd_tls_flags(identity: Identity, prefix: str = "") -> list[str]:

@@ -200,7 +200,7 @@ def _explain(error: str) -> tuple[Reason, str]:
         # The last of the nested errors is the cause, such as "Connection refused".
         causes = re.findall(r'(?:message|error): "(.+)"|(TimedOut|InvalidCertificate\(\s*\w+)', error)
         cause = " ".join("".join(causes[-1]).split()) if causes else error.partition("\n")[0]
-        hint = ". If its certificate is from an authority of your own, set offsiteAuthority"
+        hint = ". If the server's certificate is from a private CA, set offsiteAuthority"
         return Reason.NO_ANSWER, cause + hint if "UnknownIssuer" in cause else cause
     answer = [match[1] for tag in ("Code", "Message") if (match := re.search(f"<{tag}>(.*?)</{tag}>", error))]
     detail = ", ".join([status[1], *answer]).rstrip(".")
@@ -211,9 +211,9 @@ def _explain(error: str) -> tuple[Reason, str]:
     if re.search("quota|StorageFull", detail, re.IGNORECASE):
         return Reason.FULL, detail
     if status[1].startswith(("401", "403")):
-        return Reason.KEYS, f"{detail}. Check offsiteAccessKeyId, offsiteSecretAccessKey, and the key's rights"
+        return Reason.KEYS, f"{detail}. Check offsiteAccessKeyId, offsiteSecretAccessKey, and the key's permissions"
     if status[1].startswith("413"):
-        return Reason.REFUSED, f"{detail}. Have the server, or the proxy in front of it, accept requests of 6 MiB"
+        return Reason.REFUSED, f"{detail}. Configure the server, or its proxy, to accept requests of 6 MiB"
     if status[1].startswith("5"):
         return Reason.NO_ANSWER, detail
     return Reason.REFUSED, f"{detail}. Check offsiteRegion and offsiteEndpoint"

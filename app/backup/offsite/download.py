@@ -156,7 +156,7 @@ def _is_newer(stored: StoredSnapshot, own: Snapshot) -> bool:
 def _report_missing(revisions: range) -> None:
     if revisions:
         _log.warning(
-            "the bucket's journal lacks the revisions %d to %d: counters that changed last in these go back",
+            "the bucket's journal lacks the revisions %d to %d: counters last changed in them are rolled back",
             revisions[0],
             revisions[-1],
         )

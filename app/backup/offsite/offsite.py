@@ -227,9 +227,9 @@ class Offsite:
             self._allowed_cluster = 0
             advice = (
                 f"{self._bucket.url} has another history of the count, in epoch {other.version.epoch}, so this "
-                "deployment uploads nothing. Make sure that the other one has stopped, and run `ha-counter restore "
-                "latest` in this one. Each counter then continues from the larger of its two totals. To keep the other "
-                "deployment instead, see docs/recovery.md#merge-two-deployments"
+                "deployment uploads nothing. Make sure that the other deployment has stopped, and run "
+                "`ha-counter restore latest` in this one. Each counter then continues from the larger of its two "
+                "totals. To keep the other deployment instead, see docs/recovery.md#merge-two-deployments"
             )
             raise OffsiteError(Reason.OTHER_DEPLOYMENT, add_flags(advice, {"--namespace": self._namespace}))
 
@@ -242,7 +242,7 @@ class Offsite:
                 raise OffsiteError(
                     Reason.READ_ONLY,
                     f"{url} gets no uploads, and has {'the count of this stack' if newest else 'no count'}. A "
-                    "rehearsal needs a stack of its own, and production's offsiteUrl. If this stack is production, "
+                    "rehearsal needs its own stack, and production's offsiteUrl. If this stack is production, "
                     f"run `pulumi config rm offsiteReadOnly --stack {stack}`",
                 )
         elif newest and newest.owner not in (self._owner, self._former_owner):
@@ -250,8 +250,8 @@ class Offsite:
             raise OffsiteError(
                 Reason.OTHER_STACK,
                 f"{url} has the count of {newest.owner}, not of {self._owner}. Give this stack another offsiteUrl, or "
-                "set offsiteReadOnly for a rehearsal. Only to take that count over, stop the other stack, and run "
-                f"`pulumi config set offsiteFormerOwner {newest.owner} --stack {stack}`",
+                "set offsiteReadOnly for a rehearsal. Only if this stack should take over that count, stop the other "
+                f"stack, and run `pulumi config set offsiteFormerOwner {newest.owner} --stack {stack}`",
             )
 
     def _upload_snapshot_if_due(self, cluster: int) -> bool:

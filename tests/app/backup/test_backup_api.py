@@ -12,7 +12,7 @@ from member.standalone_etcd import BadDataError, DataOperationError
 @pytest.mark.parametrize(
     ("error", "status", "description"),
     [
-        (BadDataError("it is damaged"), 422, "etcd can't begin with this file: it is damaged"),
+        (BadDataError("it is damaged"), 422, "etcd can't start from this file: it is damaged"),
         (DataOperationError("etcd was killed"), 503, "etcd was killed"),
     ],
 )

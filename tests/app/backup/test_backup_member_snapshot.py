@@ -15,10 +15,10 @@ VALID = bytes(512) + hashlib.sha256(bytes(512)).digest()
 @pytest.mark.parametrize(
     ("leader", "corrupt", "content", "reason"),
     [
-        (0, (), VALID, "knows no leader"),
+        (0, (), VALID, "has no leader"),
         (1, (2,), VALID, "alarm CORRUPT"),
         (1, (), VALID[:-1] + b"x", "is damaged"),
-        (1, (), VALID, "ends with revision 8, but 9 is known"),
+        (1, (), VALID, "stale: revision 8, but etcd is at 9"),
     ],
 )
 def test_corrupt_or_stale_snapshot_is_rejected(tmp_path, monkeypatch, leader, corrupt, content, reason):

@@ -233,7 +233,7 @@ def test_overview_reports_hanging_volume(client, store, monkeypatch, tmp_path):
         hung.setattr(os, "fsync", lambda _: is_working.wait())
         store.put(b"n/", b"1")
         wait_until(lambda: journal_status(client)["lag_seconds"] > 1)
-        wait_until(lambda: "has not answered" in str(journal_status(client)["problem"]))
+        wait_until(lambda: "has not responded" in str(journal_status(client)["problem"]))
         assert snapshot_reasons(client) == ["epoch"]
     is_working.set()
     wait_until(lambda: has_all_revisions(client, store) and not journal_status(client)["problem"])

@@ -81,7 +81,7 @@ def test_damaged_snapshot_is_unusable_with_its_reason(add, volume, damage, reaso
     assert volume.newest() == valid
     assert reason in volume.unusable[damaged.name]
     volume.remove_old()
-    assert len(list(volume.folder.glob(f"{damaged.name}*"))) > 0, "people may want to examine it"
+    assert len(list(volume.folder.glob(f"{damaged.name}*"))) > 0, "operators may want to examine it"
 
 
 def test_verification_rejects_changed_or_unreadable_file(add, volume, monkeypatch):
@@ -113,7 +113,7 @@ def test_snapshot_of_another_deployment_is_unusable(add, volume, tmp_path):
 
 def test_new_cluster_without_later_epoch_is_rejected(add, volume):
     snapshot = add(epoch=3)
-    with pytest.raises(SnapshotError, match="each deployment needs a volume of its own"):
+    with pytest.raises(SnapshotError, match="each deployment needs its own volume"):
         add(epoch=3, cluster=0xD)
     volume.path(snapshot.name).unlink()
     add(epoch=1, cluster=0xD)

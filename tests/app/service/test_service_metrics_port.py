@@ -41,7 +41,7 @@ def test_metrics_show_when_certificate_expires(identities, unused_ports, caplog)
 
     identity, registry = identities.make("backup", Flaw.EXPIRED), CollectorRegistry()
     serve_metrics(unused_ports[1], registry, identity, {})
-    assert f"the certificate in {identity.folder} is not accepted by others: certificate has expired. " in caplog.text
+    assert f"the certificate in {identity.folder} would be rejected by peers: certificate has expired. " in caplog.text
     assert registry.get_sample_value(CERTIFICATE) == 0
 
 

@@ -61,7 +61,7 @@ def test_large_request_and_response_pass_unchanged(server_behind_proxy, identiti
 @pytest.mark.parametrize(
     ("role", "flaw", "reason"),
     [
-        ("counter", None, "the certificate of 'counter' is not accepted here, only that of root or controller"),
+        ("counter", None, "the certificate of 'counter' is not accepted here: the role must be root or controller"),
         ("root", Flaw.EXPIRED, "certificate has expired"),
         ("root", Flaw.UNKNOWN_AUTHORITY, "unable to get local issuer certificate"),
     ],
