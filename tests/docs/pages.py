@@ -1,4 +1,4 @@
-"""The pages, and the code in them."""
+"""Helpers that extract code, links and steps from the Markdown pages."""
 
 import re
 from pathlib import Path
@@ -11,19 +11,19 @@ _CODE = re.compile(r"^```\w*\n(?P<block>.*?)^```$|`(?P<span>[^`\n]+)`", re.MULTI
 
 
 def code_lines(page: Path) -> list[str]:
-    """Return each line of the blocks, and each span."""
+    """Return each line of the page's code blocks, and each inline code span."""
     snippets = [match["block"] or match["span"] or "" for match in _CODE.finditer(page.read_text())]
     return [line for text in snippets for line in text.splitlines()]
 
 
 def blocks(page: Path, heading: str) -> list[str]:
-    """Return the blocks of code under a heading."""
+    """Return the code blocks under a second-level heading."""
     section = page.read_text().partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
     return re.findall(r"^```\w+\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)
 
 
 def leads_somewhere(page, link):
-    """Return whether there is such a file, and whether it has the linked heading."""
+    """Return whether the link's target file exists and has the linked heading."""
     name, _, anchor = link.partition("#")
     file = (page.parent / name) if name else page
     if not file.exists():
@@ -32,7 +32,7 @@ def leads_somewhere(page, link):
 
 
 def anchors(text):
-    """Return the names by which a page's headings can be linked, as GitHub makes them."""
+    """Return the anchors of a page's headings, as GitHub generates them."""
     headings = re.findall(r"^#+ (.+)$", re.sub(r"^```.*?^```$", "", text, flags=re.MULTILINE | re.DOTALL), re.MULTILINE)
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
@@ -44,6 +44,6 @@ def steps(page: Path, heading: str) -> dict[int, str]:
 
 
 def script(*texts: str, **placeholders: str) -> str:
-    """Return the commands that follow prompts in these texts, with values for the words in capitals."""
+    """Return the commands after the shell prompts in these texts, with the uppercase placeholders filled in."""
     commands = "\n".join(re.findall(r"(?m)^ *[$>] (.*)", "\n".join(texts)))
     return re.sub(r"[A-Z]{3,}", lambda word: placeholders.get(word[0], word[0]), commands)

@@ -1,4 +1,4 @@
-"""The clients that docs/clients.md has for copying, with a server that fails at first."""
+"""The example clients in docs/clients.md, run against a fake server whose first responses are errors."""
 
 import json
 import os
@@ -17,7 +17,7 @@ from tests.docs.pages import PAGES, ROOT, code_lines
 PATH = "POST /increment"
 COUNTED = 17
 TOKEN = "a-token_17"
-TIMEOUT = 120.0  # seconds, which include the installation of packages
+TIMEOUT = 120.0  # seconds, including the time to install packages
 
 
 @pytest.fixture
@@ -28,7 +28,7 @@ def server():
 
 @pytest.fixture
 def authorizations(monkeypatch):
-    """Return a list that gets the header Authorization of each request to the server, or None if it has none."""
+    """Return a list that collects each request's Authorization header, or None for a request without one."""
     headers = []
     send_response = BaseHTTPRequestHandler.send_response
 
@@ -41,7 +41,7 @@ def authorizations(monkeypatch):
 
 
 def client(language):
-    """Return the only block of the page in this language."""
+    """Return the page's only code block in this language."""
     [block] = re.findall(
         rf"^```{language}\n(.*?)^```$", (ROOT / "docs/clients.md").read_text(), re.MULTILINE | re.DOTALL
     )
@@ -50,7 +50,7 @@ def client(language):
 
 @pytest.fixture
 def run_bash_client(server, tmp_path):
-    """Run the client as a user whose curl fails at each error."""
+    """Return a function that runs the bash client as a user whose ~/.curlrc sets `--fail`."""
     if shutil.which("curl") is None:
         pytest.skip("install curl")
     (tmp_path / ".curlrc").write_text("fail\n")
@@ -65,7 +65,7 @@ def run_bash_client(server, tmp_path):
     return run
 
 
-def test_bash_client_repeats_until_it_has_a_value(server, run_bash_client):
+def test_bash_client_retries_until_it_has_a_value(server, run_bash_client):
     server.answers[PATH] = [Answer(b"not counted", 503), Answer(b"%d\n" % COUNTED)]
     assert run_bash_client().stdout == f"{COUNTED}\n"
     assert server.requests == [PATH] * 2
@@ -143,7 +143,7 @@ FORMER_PYTHON = [*RUN, "--with=requests", "--with=urllib3<2", "python"]
         pytest.param(FORMER_PYTHON, id="urllib3 1.26", marks=pytest.mark.long),
     ],
 )
-def test_python_client_repeats_until_it_has_a_value(server, python, monkeypatch):
+def test_python_client_retries_until_it_has_a_value(server, python, monkeypatch):
     monkeypatch.delenv("PYTHONWARNDEFAULTENCODING", raising=False)  # `make unit` sets it, and pip would print a warning
     server.answers[PATH] = [*[Answer(b"", 503)] * 4, Answer(json.dumps({"value": COUNTED}).encode())]
     script = f"{client('python')}\nprint(increment('{server.url}/increment'))"

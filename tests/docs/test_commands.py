@@ -1,4 +1,4 @@
-"""Pages name only what exists: targets and variables of make, Python modules and files."""
+"""Every make target, make variable, Python module and file that the pages mention exists."""
 
 import importlib.util
 import re

@@ -26,5 +26,5 @@ def test_readme_links_every_page():
 
 
 def links(text):
-    """Return where a page's links lead to, but for those to other sites."""
+    """Return the targets of a page's links, except for external URLs."""
     return [link for link in _LINK.findall(_CODE.sub("", text)) if "://" not in link]

@@ -32,7 +32,7 @@ def test_clients_page_lists_every_status():
     assert [status for status in statuses if not re.search(rf"\b{status}\b", errors)] == []
 
 
-def test_clients_page_has_timeout_of_replicas():
+def test_clients_page_states_the_replica_timeout():
     assert f"a replica waits {CLIENT_TIMEOUT:.0f} seconds" in page("clients.md")
 
 

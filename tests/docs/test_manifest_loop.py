@@ -29,8 +29,9 @@ def listing():
 
 @pytest.fixture(params=["sh", "bash"])
 def run_loop(request, tmp_path, install):
-    """Return a function that runs the page's loop with a value for each variable, after a line of shell code. It
-    returns the loop's exit code, its errors, and all that it gave to `kubectl apply`.
+    """Return a function that sets every variable, runs the shell code in `before`, and then runs the page's loop.
+
+    The function returns the loop's exit code, its standard error, and everything that it piped to `kubectl apply`.
     """
     install("kubectl", KUBECTL)
     (tmp_path / "address").write_text("10.0.0.7")
@@ -44,7 +45,7 @@ def run_loop(request, tmp_path, install):
             (tmp_path / "manifests" / name).write_text(text)
         values = {name.strip("${}"): "value" for name in listing.variables if not name.endswith("_IP}")}
         completed = subprocess.run(
-            # The loop must not end the shell into which it was pasted.
+            # The loop must not exit the shell into which it was pasted.
             [request.param, "-c", f"{before}{loop}echo $?"],
             env={**os.environ, **values},
             cwd=tmp_path,

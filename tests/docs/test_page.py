@@ -1,4 +1,4 @@
-"""The parser for the page of the walk-through."""
+"""The parser for docs/walk-through.md."""
 
 from tests.docs.pages import ROOT
 from tests.e2e.page import Command, sections

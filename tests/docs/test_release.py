@@ -15,7 +15,7 @@ RELEASE = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["versi
     [
         ("app/counter/__init__.py", r'^__version__ = "(.*?)"'),
         ("Dockerfile", r"^ARG RELEASE=(.*)$"),
-        ("CHANGELOG.md", r"^## (\d\S*)"),  # the newest one, below what is unreleased
+        ("CHANGELOG.md", r"^## (\d\S*)"),  # the newest release, below "Unreleased"
     ],
 )
 def test_release_is_the_same_everywhere(file, pattern):
