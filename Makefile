@@ -105,7 +105,7 @@ golden: .venv/installed ## regenerate the golden files, which show what the prog
 graph: .venv/installed ## draw docs/resources.svg and docs/architecture.svg from the program, with Graphviz
 	@$(PYTHON) -m maintenance.diagrams
 
-pictures: .venv/installed ## regenerate the screenshots of the live page in docs/ (10 minutes, on the test cluster)
+pictures: .venv/installed ## regenerate the screenshots of the status page in docs/ (10 minutes, on the test cluster)
 	@PICTURES=docs $(PYTHON) -m pytest tests/e2e/test_page.py
 
 dashboard: .venv/bin/python ## sort monitoring/dashboard.json after an export from Grafana, so that git shows only what changed

@@ -253,7 +253,7 @@ def test_up_reports_members_that_never_vote(command, members, monkeypatch, capsy
     monkeypatch.setattr(cluster_record, "TIMEOUT", 0.0)
 
     assert command("up", "--context=kind") == 1
-    error = "not done within 0 s, but it goes on. The controller says: etcd-controller has no pod"
+    error = "timed out after 0 s, but the operation continues. The controller says: etcd-controller has no pod"
     assert f"error: {error}" in capsys.readouterr().err
 
 
@@ -482,7 +482,7 @@ def test_destroy_lists_what_it_deletes_and_asks(command, kube, monkeypatch, caps
     assert questions[0].startswith(
         "This deletes stack dev from context kind: the namespace ha-counter and the other objects in it (ConfigMap "
         "ha-counter/mine) and the namespace ha-counter-nfs, including the count and its snapshots.\n"
-        "Neither replicas nor members tell the totals: etcd has no pod"
+        "Could not read the totals from the replicas or from etcd: etcd has no pod"
     )
     assert kube.deleted == []
 
@@ -515,7 +515,7 @@ def test_destroy_with_yes_prints_the_counters(command, engine, members, capsys):
 
     output = capsys.readouterr().out
     assert "This deletes stack dev from context kind: " in output
-    assert "These counters are there now:\n  (no name)     1,234\n  credit-notes    351\n" in output
+    assert "Current counters:\n  (no name)     1,234\n  credit-notes    351\n" in output
     assert "bucket" not in output
 
 

@@ -121,7 +121,7 @@ def test_failed_container_reports_termination_message(stuck, end, reason):
     pod["status"]["containerStatuses"] = [{"state": {"waiting": {}}, "lastState": {"terminated": end}}]
     stuck.put(pod)
 
-    assert rollout_error(stuck).endswith(f"web-1-a has ended {reason}")
+    assert rollout_error(stuck).endswith(f"web-1-a exited {reason}")
 
 
 def test_failed_pull_gives_registry_message(stuck):
@@ -142,7 +142,7 @@ def test_running_sidecar_hides_no_failure(stuck):
     stuck.put(pod)
     stuck.put(event("web-1-a", "Failed", "Failed to pull image"))
 
-    assert rollout_error(stuck).endswith("Failed to pull image; web-1-a (container web) has ended with Error (1)")
+    assert rollout_error(stuck).endswith("Failed to pull image; web-1-a (container web) exited with Error (1)")
 
 
 def test_claim_without_volume_gives_reason(stuck):
