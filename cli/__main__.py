@@ -38,7 +38,7 @@ def _member_number(text: str) -> int:
 _member = click.argument("member", metavar="N", type=_member_number)
 
 
-def _note_flag(context: click.Context, option: click.Parameter, value: str | None) -> None:
+def _store_flag(context: click.Context, option: click.Parameter, value: str | None) -> None:
     """Store a flag's value in the click context.
 
     Reject an empty value, which usually comes from an unset shell variable. Otherwise, the command would act on the
@@ -62,7 +62,7 @@ def _kubectl_flags(command: _Command) -> _Command:
         (("--context",), "NAME", "Kubeconfig context to use. [default: the current context]"),
         (("--kubeconfig",), "FILE", "Path to the kubeconfig file. [default: KUBECONFIG or ~/.kube/config]"),
     ):
-        option = click.option(*names, metavar=metavar, callback=_note_flag, expose_value=False, help=help_text)
+        option = click.option(*names, metavar=metavar, callback=_store_flag, expose_value=False, help=help_text)
         command = option(command)
     return command
 

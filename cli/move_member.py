@@ -39,7 +39,7 @@ def move(deployment: Deployment, member: int, yes: bool) -> None:
     cluster_record.wait_until_healthy(
         deployment, condition=lambda: is_ready(kube.get(named("Pod", namespace, f"etcd-{member}")) or {})
     )
-    _check_new_place(deployment, member, old_node)
+    _check_new_placement(deployment, member, old_node)
 
 
 def _require_safe_move(deployment: Deployment, member: int) -> None:
@@ -84,16 +84,16 @@ def _delete_and_wait_for_node(deployment: Deployment, member: int) -> None:
     kube.delete(named("PersistentVolumeClaim", namespace, f"data-etcd-{member}"))
     kube.delete(pod)
 
-    def has_next_pod_a_node() -> bool:
+    def is_new_pod_scheduled() -> bool:
         live = kube.get(pod)
         return live is not None and live["metadata"]["uid"] != old_uid and "nodeName" in live["spec"]
 
     title = f"etcd-{member} stops, and gets a new volume"
     with Steps([title]).shown() as steps, steps.step(title):
-        wait_for(f"{title}. For the cause, run `{deployment.command('status')}`", has_next_pod_a_node)
+        wait_for(f"{title}. For the cause, run `{deployment.command('status')}`", is_new_pod_scheduled)
 
 
-def _check_new_place(deployment: Deployment, member: int, old_node: Node) -> None:
+def _check_new_placement(deployment: Deployment, member: int, old_node: Node) -> None:
     """Print the member's new node and zone. Raises CommandError if the placement is no better than before."""
     current = placement.read(deployment.kube, deployment.namespace)
     node, crowding = current.member_nodes[member], current.avoidable_crowding()

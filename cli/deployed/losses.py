@@ -25,11 +25,11 @@ def describe_difference(current: Totals, restored: Totals, location: str, source
     """Return a table of the counters that are or may be ahead of the restored data, with both totals of each."""
     rows, behind = [], 0
     for name in sorted({*current.by_name, *restored.by_name}):
-        now, there = current.of(name), restored.of(name)
-        if _may_be_ahead(now, there):
-            rows.append((name, f"{format_total(now)} now,", f"{format_total(there)} in {source}"))
+        current_total, restored_total = current.of(name), restored.of(name)
+        if _may_be_ahead(current_total, restored_total):
+            rows.append((name, f"{format_total(current_total)} now,", f"{format_total(restored_total)} in {source}"))
         else:
-            behind += now != there
+            behind += current_total != restored_total
     problems = [each.problem for each in (current, restored) if each.problem]
     if rows:
         lines = [f"These counters in {location} {'may be' if problems else 'are'} ahead of {source}:", *_table(rows)]

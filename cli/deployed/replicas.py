@@ -11,7 +11,7 @@ from tools.kube.pod_http import call_pod, first_pod, pods_of
 from tools.waiting import wait_for
 
 # Phases of terminated pods. Kubernetes keeps such pods for a while alongside their replacements.
-_ENDED = ("Failed", "Succeeded")
+_TERMINATED_PHASES = ("Failed", "Succeeded")
 
 
 def wait_until_counting(kube: Kube, namespace: str) -> None:
@@ -22,7 +22,7 @@ def wait_until_counting(kube: Kube, namespace: str) -> None:
 
     def can_count() -> bool:
         for pod in pods_of(kube, namespace, "counter"):
-            if pod.get("status", {}).get("phase") not in _ENDED:
+            if pod.get("status", {}).get("phase") not in _TERMINATED_PHASES:
                 call_pod(kube, pod, 8080, "GET", "/healthz")
         return True
 
@@ -71,15 +71,15 @@ def _read(kube: Kube, pod: Object, path: str) -> dict[str, Any]:
 
 def _variable(pod: Object, name: str) -> str:
     """Return the value of an environment variable of a pod or its template, or "" if it is not set."""
-    variables = _own_container(pod["spec"].get("containers", [])).get("env", [])
+    variables = _counter_container(pod["spec"].get("containers", [])).get("env", [])
     return next((each.get("value", "") for each in variables if each["name"] == name), "")
 
 
 def _is_running(pod: Object) -> bool:
     """Return whether the counter container is running. Before it starts or after a crash, it remembers no count."""
-    return "running" in _own_container(pod.get("status", {}).get("containerStatuses", [])).get("state", {})
+    return "running" in _counter_container(pod.get("status", {}).get("containerStatuses", [])).get("state", {})
 
 
-def _own_container(containers: list[Object]) -> Object:
+def _counter_container(containers: list[Object]) -> Object:
     """Return the counter container's spec or status, skipping injected sidecars, or {} if it is not listed yet."""
     return next((each for each in containers if each["name"] == "counter"), {})

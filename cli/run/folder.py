@@ -22,7 +22,7 @@ PORT_COUNT = 3 * 2 * MEMBER_COUNT
 PORTS = range(20000, 30000, PORT_COUNT)
 
 # Size of an etcd WAL file, in bytes. A member preallocates one file at each start, and two at its first start.
-_LOG_FILE_SIZE = 64_000_000
+_WAL_FILE_SIZE = 64_000_000
 
 
 def first_port(folder: Path, clients_port: int) -> int:
@@ -77,11 +77,11 @@ def ports_reserved(folder: Path, first: int) -> Iterator[None]:
         yield
 
 
-def require_room(folder: Path) -> None:
+def require_disk_space(folder: Path) -> None:
     """Raise CommandError if the disk is too full for the members, which would otherwise crash in a loop."""
-    log_files = sum(1 if data_dir.exists() else 2 for data_dir in _data_dirs(folder))
+    wal_files = sum(1 if data_dir.exists() else 2 for data_dir in _data_dirs(folder))
     prepared = sum(file.stat().st_size for file in folder.glob("*/member/wal/*.tmp"))  # members delete these at startup
-    free, needed = shutil.disk_usage(folder).free + prepared, (log_files + 1) * _LOG_FILE_SIZE
+    free, needed = shutil.disk_usage(folder).free + prepared, (wal_files + 1) * _WAL_FILE_SIZE
     if free < needed:
         raise CommandError(
             f"not enough disk space for {folder}: {free >> 20} MiB are free, but the members need {needed >> 20} MiB"

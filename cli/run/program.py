@@ -32,7 +32,7 @@ class Program:
 
     async def run_until_cancelled(self) -> None:
         """Run the program, and restart it whenever it exits, until this task is cancelled."""
-        last_end = ""
+        last_exit = ""
         while True:
             with self.log_file.open("ab") as log:
                 process = await asyncio.create_subprocess_exec(
@@ -45,10 +45,10 @@ class Program:
                     pass_fds=self.inherited_files,
                 )
             self.pid = process.pid
-            guard = _start_guard(process.pid)
-            if last_end:
+            watchdog = _start_watchdog(process.pid)
+            if last_exit:
                 # Print in a thread, because printing blocks while nothing reads stdout, for example after Ctrl-S.
-                text = f"{last_end}, and was restarted as process {process.pid}; its log: {self.log_file}"
+                text = f"{last_exit}, and was restarted as process {process.pid}; its log: {self.log_file}"
                 asyncio.get_running_loop().run_in_executor(None, safe_print, text)
             try:
                 code = await process.wait()
@@ -60,13 +60,13 @@ class Program:
                     process.kill()
                 raise
             finally:
-                guard.communicate(b"ended\n")
+                watchdog.communicate(b"ended\n")
             reason = f"was killed by {signal.Signals(-code).name}" if code < 0 else f"exited with code {code}"
-            last_end = f"{self.name} (process {process.pid}) {reason}"
+            last_exit = f"{self.name} (process {process.pid}) {reason}"
             await asyncio.sleep(_BACKOFF)
 
 
-def _start_guard(pid: int) -> subprocess.Popen[bytes]:
+def _start_watchdog(pid: int) -> subprocess.Popen[bytes]:
     """Start a watchdog shell that kills the process `pid` if the supervisor dies.
 
     The shell waits for a line on its stdin. If the supervisor is killed, the shell reads end-of-file instead.

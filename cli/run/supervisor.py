@@ -22,7 +22,7 @@ from cli.run.folder import (
     member_ports,
     ports_reserved,
     require_compatible_etcd,
-    require_room,
+    require_disk_space,
 )
 from cli.run.program import Program, supervised
 from etcd.endpoints import Endpoint
@@ -54,7 +54,7 @@ def run(port_text: str, folder: Path) -> None:
         raise CommandError(f"the port is {port_text!r}: it must be a number from 1 to 65535")
     first = first_port(folder, port)
     with ports_reserved(folder, first), _listen(port) as listener:
-        require_room(folder)
+        require_disk_space(folder)
         etcd = etcd_programs.ensure_etcd()
         require_compatible_etcd(etcd, folder)
         try:

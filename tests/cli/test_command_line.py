@@ -43,7 +43,7 @@ def test_unconfirmed_or_unclear_command_changes_nothing(run, kube, capsys, words
     assert kube.manual_requests == []
 
 
-def test_question_goes_to_standard_error(run, capsys, monkeypatch):
+def test_confirmation_prompt_goes_to_standard_error(run, capsys, monkeypatch):
     monkeypatch.setattr(sys, "stdin", io.StringIO("n\n"))
     monkeypatch.setattr(sys.stdin, "isatty", lambda: True)
     assert run("replace-member", "1") == 1
@@ -51,7 +51,7 @@ def test_question_goes_to_standard_error(run, capsys, monkeypatch):
     assert ("Proceed? [y/N]" in output.err, output.out) == (True, "")
 
 
-def test_ctrl_c_ends_the_command_by_its_signal(tmp_path):
+def test_ctrl_c_terminates_command_with_sigint(tmp_path):
     """A shell aborts a loop only if the command was terminated by SIGINT, not if it exits with an error code."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(60)
@@ -71,7 +71,7 @@ def _accept_sigint():
     signal.signal(signal.SIGINT, signal.SIG_DFL)
 
 
-def test_other_systems_get_one_line(monkeypatch):
+def test_unsupported_os_gets_one_line_error(monkeypatch):
     monkeypatch.setattr(sys, "platform", "win32")
     with pytest.raises(SystemExit, match="runs on Linux and macOS, and not on win32"):
         command.main()

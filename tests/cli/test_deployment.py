@@ -47,7 +47,7 @@ def test_flags_come_before_or_after_the_command(run, kube, words):
     assert run(*words.split(), "--yes") == 0
 
 
-def test_namespace_of_context_counts_if_deployed(kube):
+def test_context_namespace_is_used_if_deployed(kube):
     kube.context = replace(kube.context, namespace="tickets")
     assert find_deployment("", "", "").namespace == NAMESPACE
     add_deployment(kube, "tickets")
@@ -64,15 +64,15 @@ def test_missing_kubeconfig_and_context_are_named(tmp_path):
         find_deployment(str(file), "tset", "")
 
 
-def test_service_account_counts_if_nothing_is_named(tmp_path, monkeypatch):
+def test_service_account_is_used_without_kubeconfig(tmp_path, monkeypatch):
     account = tmp_path / "account"
     account.mkdir()
     monkeypatch.setattr(kubeconfig, "SERVICE_ACCOUNT", account)
-    with eks_server(tmp_path) as (server, authority):
+    with eks_server(tmp_path) as (server, ca_file):
         kinds = [{"kind": "ConfigMap", "name": "configmaps", "namespaced": True}]
         server.answers["GET /api/v1"] = json_answer({"resources": kinds})
         server.answers["GET /api/v1/namespaces/shop/configmaps/etcd-config"] = json_answer(members_config("shop"))
-        shutil.copy(authority, account / "ca.crt")
+        shutil.copy(ca_file, account / "ca.crt")
         (account / "token").write_text("sesame")
         (account / "namespace").write_text("shop")
         monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")

@@ -80,7 +80,7 @@ def test_unsafe_or_unconfirmed_move_deletes_nothing(monkeypatch, member_nodes, p
     assert kube.deleted == []
 
 
-def test_question_says_that_member_may_stay(monkeypatch):
+def test_prompt_says_that_member_may_stay(monkeypatch):
     kube = deployed("a1 a2 b1 c1", "a1 b1 c1", affinity={})
     monkeypatch.setattr(cluster_record, "controller_status", lambda *_: {"row": "all_well"})
 

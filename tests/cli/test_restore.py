@@ -99,7 +99,7 @@ def test_only_a_merge_needs_the_bucket(run, kube, backup, capsys, words, is_refu
 
 @pytest.mark.parametrize("words", [["--count=back"], ["--yes"], []], ids=["asked", "not asked", "asked which"])
 @pytest.mark.usefixtures("other_history")
-def test_going_back_lists_dropped_totals_of_bucket(run, kube, capsys, monkeypatch, words):
+def test_rollback_lists_discarded_bucket_totals(run, kube, capsys, monkeypatch, words):
     monkeypatch.setattr(sys, "stdin", io.StringIO())
     kube.totals = {"": 10, "invoices": 7}
     run("restore", f"--file={__file__}", *words)
@@ -146,12 +146,12 @@ def test_restore_with_yes_prints_what_is_lost(run, capsys):
 @pytest.mark.parametrize(
     ("named", "reason"), [(NAMED, "etcd-backup: out of memory"), ({}, "it runs an earlier release")]
 )
-def test_totals_that_backup_withholds_are_unknown(run, backup, monkeypatch, named, reason):
+def test_unreadable_snapshot_totals_are_shown_as_unknown(run, backup, monkeypatch, named, reason):
     monkeypatch.setattr(fake_backup, "NAMED", named)
     backup.totals_in = Mock(side_effect=SnapshotError("out of memory"))
-    questions = answer_questions(monkeypatch, "n")
+    prompts = answer_questions(monkeypatch, "n")
     assert run("restore", "snapshot-1", "--count=back") == 1
-    assert questions[0].splitlines() == [
+    assert prompts[0].splitlines() == [
         "These counters in namespace ha-counter of context prod may be ahead of the snapshot:",
         "  (no name)      12 now,      10 in the snapshot",
         "  credit-notes  351 now, unknown in the snapshot",
@@ -162,7 +162,7 @@ def test_totals_that_backup_withholds_are_unknown(run, backup, monkeypatch, name
     ]
 
 
-def test_restore_asks_whether_the_count_goes_back(run, kube, monkeypatch):
+def test_restore_asks_whether_to_roll_back(run, kube, monkeypatch):
     answer_questions(monkeypatch, "continue")
     assert run("restore", "--empty") == 0
     assert kube.manual_requests == [ManualRequest("", Wish.EMPTY)], "this works without backup"

@@ -50,7 +50,7 @@ def test_status_shows_the_bucket():
     assert "Bucket    newest copy 75 s old; the keys are refused" in lines
 
 
-def test_advice_of_pods_names_this_deployment(run, monkeypatch, capsys):
+def test_suggested_commands_get_deployment_flags(run, monkeypatch, capsys):
     advice = "run `ha-counter restore latest`"  # as release 1.2.0 gives it
     backup = {**HEALTHY["backup"], "offsite": {"age": None, "problem": advice}}
     monkeypatch.setattr(replicas, "status", lambda *_: {**HEALTHY, "troubles": [advice], "backup": backup})

@@ -38,7 +38,7 @@ def test_alerts_fire_exactly_when_expected():
     assert promtool_errors("test", "rules", str(ALERT_TESTS)) == ""
 
 
-def test_programs_have_metrics_of_rules_and_dashboard():
+def test_rules_and_dashboard_use_existing_metrics():
     code = "".join(file.read_text() for file in (ROOT / "app").rglob("*.py"))
     # These programs build metric names at runtime, so searching the source code would not find the names.
     backup_metrics = backup.metrics.Metrics()
@@ -51,9 +51,9 @@ def test_programs_have_metrics_of_rules_and_dashboard():
 
 
 def test_every_outcome_that_is_our_fault_alerts():
-    clients_own = {IncrementFailure.OTHER_BY, IncrementFailure.COUNTER_DELETED}
+    client_errors = {IncrementFailure.OTHER_BY, IncrementFailure.COUNTER_DELETED}
     watched = "|".join(re.findall(r'outcome=~?"(.*?)"', " ".join(alert["expr"] for alert in ALERTS.values())))
-    assert {outcome.name.lower() for outcome in set(IncrementFailure) - clients_own} <= set(watched.split("|"))
+    assert {outcome.name.lower() for outcome in set(IncrementFailure) - client_errors} <= set(watched.split("|"))
 
 
 def test_every_alert_has_firing_test():

@@ -106,7 +106,7 @@ def test_changed_pin_is_downloaded(publish):
         (Answer(b"", 503), r"can't download http://.*/client-1\.0-h1_0\.conda: HTTP Error 503"),
     ],
 )
-def test_failed_download_installs_nothing_and_can_be_repeated(publish, channel, answer, message):
+def test_failed_download_installs_nothing_and_can_be_retried(publish, channel, answer, message):
     packages = publish("server"), publish("client")
     request = [*channel.answers][-1]
     channel.answers[request] = [answer, channel.answers[request]]

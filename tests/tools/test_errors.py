@@ -23,7 +23,7 @@ def test_unusable_file_is_reported_without_traceback(capsys, number, file):
     assert capsys.readouterr().err == f"error: {file or 'a file'}: why\n"
 
 
-def test_closed_reader_is_no_error(tmp_path):
+def test_closed_stdout_is_not_an_error(tmp_path):
     program = "from tools.errors import exit_code\nexit_code(lambda: print('line\\n' * 100_000) or 0)"
     command = f'{sys.executable} -c "$PROGRAM" | head -1'
     environment = {"PATH": os.environ["PATH"], "PROGRAM": program}

@@ -58,7 +58,7 @@ def test_mac_downloads_the_release_once(machine, monkeypatch):
         assert len(server.requests) == 1
 
 
-def test_other_machine_is_named(machine):
+def test_unsupported_platform_is_reported(machine):
     machine("FreeBSD", "amd64")
 
     with pytest.raises(CommandError, match="no Go download is available for FreeBSD amd64"):

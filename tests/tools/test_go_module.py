@@ -96,7 +96,7 @@ def test_settings_of_other_projects_are_ignored(module, monkeypatch, tmp_path):
     run([build(module, lambda _: None) / "pause"])
 
 
-def test_program_for_other_processors_is_ignored(install):
+def test_binary_for_other_architecture_is_ignored(install):
     install("etcd").write_bytes(b"\x7fELF")
 
     assert find_installed("etcd", "--version", (3, 6)) is None

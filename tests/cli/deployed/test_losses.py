@@ -12,7 +12,7 @@ from tests.app.fake_http_server import FakeHttpServer, json_answer
 from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment
 
 NO_REPLICA = "The replicas don't answer, and may remember higher totals than etcd has."
-NOBODY = "Could not read the totals from the replicas or from etcd: no leader."
+NO_TOTALS = "Could not read the totals from the replicas or from etcd: no leader."
 
 
 @pytest.fixture
@@ -47,7 +47,7 @@ def deploy():
             4,
             ["Current counters:", "  (no name)  4", "The named counters can't be read: forbidden."],
         ),
-        ("no leader", None, [NOBODY]),
+        ("no leader", None, [NO_TOTALS]),
     ],
 )
 def test_current_counters_are_listed_or_unknown(deploy, stored, count, lines):
@@ -90,9 +90,9 @@ def test_only_first_ten_counters_are_listed(deploy, number, last_line):
             "no leader",
             None,
             {"a": 3},
-            ["These counters in prod may be ahead of the file:", "  a  unknown now, 3 in the file", NOBODY],
+            ["These counters in prod may be ahead of the file:", "  a  unknown now, 3 in the file", NO_TOTALS],
         ),
-        ("no leader", None, {}, ["Any counter in prod may be ahead of the file.", NOBODY]),
+        ("no leader", None, {}, ["Any counter in prod may be ahead of the file.", NO_TOTALS]),
         ({"a": 3}, None, {"a": 3}, ["Any counter in prod may be ahead of the file.", NO_REPLICA]),
     ],
 )

@@ -41,7 +41,7 @@ def test_replica_that_does_not_run_remembers_nothing():
     assert not may_hold_newest_count(kube, NAMESPACE)
 
 
-def test_ended_pod_is_not_awaited():
+def test_terminated_pod_is_not_awaited():
     kube = FakeDeployment()
     kube.add_pod("counter", local_port=0)
     evicted = kube.find("Pod", "counter-1")

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cli.run.folder import PORTS, first_port, ports_reserved, require_compatible_etcd, require_room
+from cli.run.folder import PORTS, first_port, ports_reserved, require_compatible_etcd, require_disk_space
 from cli.run.program import Program, supervised
 from cli.run.supervisor import LOCALHOST, _reaches_replicas, run
 from ha_counter.errors import CommandError
@@ -54,8 +54,8 @@ def test_killed_program_is_restarted(program, capfd):
     assert message in capfd.readouterr().out
 
 
-@pytest.mark.parametrize("seconds", [0, 30], ids=["has gone", "has stopped"])
-def test_program_is_restarted_if_output_reader(program, monkeypatch, seconds):
+@pytest.mark.parametrize("seconds", [0, 30], ids=["reader has exited", "reader is blocked"])
+def test_unread_output_does_not_block_restarts(program, monkeypatch, seconds):
     reader, writer = os.pipe()
     os.set_blocking(writer, False)
     os.write(writer, bytes(1 << 20))  # fills the pipe, so that the next write blocks
@@ -86,12 +86,12 @@ def test_taken_port_is_rejected(tmp_path):
 
 
 @pytest.mark.parametrize(("answer", "is_own"), [(b'{"pod": "etcd0"}', True), (b'{"pod": "etcd0-7d4"}', False)])
-def test_foreign_answer_at_own_port_is_noticed(program, answer, is_own):
+def test_foreign_response_on_client_port_is_detected(program, answer, is_own):
     with FakeHttpServer({"GET /static": Answer(answer)}) as server:
         assert _reaches_replicas(f"{LOCALHOST}:{server.port}", [program]) == is_own
 
 
-def test_refused_connection_at_own_port_is_noticed(program):
+def test_refused_connection_on_client_port_is_detected(program):
     assert not _reaches_replicas(f"{LOCALHOST}:{unused_port()}", [program])
 
 
@@ -125,14 +125,14 @@ def test_copy_never_starts_beside_its_original(tmp_path):
         run(str(unused_port()), copy)
 
 
-def test_full_disk_is_named_at_once(tmp_path, monkeypatch):
+def test_full_disk_is_reported_before_start(tmp_path, monkeypatch):
     monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=300 << 20))
     with pytest.raises(CommandError, match=r"not enough disk space for .*: 300 MiB are free"):
         run(str(unused_port()), tmp_path)
 
     for number in range(3):
         (tmp_path / f"etcd{number}").mkdir()
-    require_room(tmp_path)
+    require_disk_space(tmp_path)
 
 
 def test_etcd_older_than_its_data_is_rejected(install, tmp_path):

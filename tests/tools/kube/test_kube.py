@@ -92,10 +92,10 @@ def test_hanging_api_server_is_reported(tmp_path, monkeypatch):
             Kube("test", write_kubeconfig(tmp_path, address)).kinds("v1")
 
 
-def test_rejected_login_is_explained(kube, server):
+def test_rejected_credentials_are_explained(kube, server):
     server.answers[f"GET {PATH}"] = Answer(b"{}", status=401)
 
-    with pytest.raises(CommandError, match=r"^context test: the cluster refuses the login; log in again$"):
+    with pytest.raises(CommandError, match=r"^context test: the cluster rejected the credentials; log in again$"):
         kube.get(CONFIG_MAP)
 
 
@@ -132,11 +132,11 @@ def test_kubeconfig_proxy_is_used_for_all_hosts(server, tmp_path, monkeypatch):
     Kube("test", write_kubeconfig(tmp_path, "http://127.0.0.1:1", **{"proxy-url": server.url})).kinds("v1")
 
 
-def test_authority_needs_no_key_identifier(tmp_path):
-    with eks_server(tmp_path) as (server, authority):
+def test_ca_certificate_needs_no_key_identifier(tmp_path):
+    with eks_server(tmp_path) as (server, ca_file):
         server.answers |= {f"GET {path}": json_answer(listed) for path, listed in DISCOVERY.items()}
 
-        Kube("test", write_kubeconfig(tmp_path, server.url, **{"certificate-authority": str(authority)})).kinds("v1")
+        Kube("test", write_kubeconfig(tmp_path, server.url, **{"certificate-authority": str(ca_file)})).kinds("v1")
 
 
 def test_get_returns_object_or_none(kube, server):
@@ -168,7 +168,7 @@ def test_rejected_request_raises_with_reason(kube, server, call, expected_reques
         call(kube)
 
 
-def test_incomplete_answer_is_reported(kube, server):
+def test_incomplete_response_is_reported(kube, server):
     server.answers[f"GET {PATH}"] = Answer(content_length=1)
 
     with pytest.raises(CommandError, match=r"ConfigMap app/settings: the API server .* does not answer: "):

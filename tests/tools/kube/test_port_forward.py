@@ -62,7 +62,7 @@ def test_missing_pod_is_named(tmp_path):
         client_of(server.port, tmp_path).forward("app", "web", 8080)
 
 
-def test_missing_right_is_named(tmp_path):
+def test_missing_permission_is_named(tmp_path):
     request = "GET /api/v1/namespaces/app/pods/web/exec?container=app&command=date&stdout=true&stderr=true"
     expected = r"can't run date: forbidden. You need the permissions `get` and `create` on pods/exec$"
     with (
