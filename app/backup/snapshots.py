@@ -197,14 +197,14 @@ class Snapshots:
 
     def verify(self, snapshot: Snapshot) -> None:
         """Check a snapshot's SHA-256. Raises ValueError on a mismatch, or if the volume works but the file doesn't."""
-        with self._blame_file():
+        with self._translate_file_errors():
             sha256 = files.sha256(self.path(snapshot.name))
         if sha256 != snapshot.sha256:
             raise ValueError(f"its sha256 is {sha256}, but must be {snapshot.sha256}")
         self.verified.add(snapshot.name)
 
     @contextmanager
-    def _blame_file(self) -> Iterator[None]:
+    def _translate_file_errors(self) -> Iterator[None]:
         """Convert an OSError to ValueError if the volume is otherwise readable. If it is not, raise OSError."""
         try:
             yield
@@ -215,7 +215,7 @@ class Snapshots:
 
     def _read_description(self, path: Path) -> Snapshot:
         """Read a snapshot's description. Raises ValueError, KeyError and TypeError if the snapshot can't be used."""
-        with self._blame_file():
+        with self._translate_file_errors():
             description, size = json.loads(path.read_bytes()), path.with_suffix(".db").stat().st_size
         if description.get("proof", {}).get("state") == "failed":
             raise ValueError(f"etcd can't restore it: {description['proof']['detail']}")

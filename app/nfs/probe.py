@@ -20,7 +20,7 @@ _LAST_FRAGMENT = 1 << 31
 # nfs-ganesha drops new connections once it has 1024 file descriptors open for connections, including a few of its own.
 # It still serves existing mounts, which a restart would only interrupt. So with this many connections, the probe passes
 # even if its request fails.
-_CROWD_SIZE = 1000
+_MAX_CONNECTIONS = 1000
 
 
 def check(host: str, port: int = 2049) -> None:
@@ -65,6 +65,6 @@ if __name__ == "__main__":
     try:
         check("127.0.0.1")
     except OSError as error:
-        if _connection_count() < _CROWD_SIZE:
+        if _connection_count() < _MAX_CONNECTIONS:
             sys.exit(f"the NFS probe failed: {error}")
         print(f"the NFS server has too many connections to accept the probe: {error}")

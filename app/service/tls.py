@@ -23,12 +23,12 @@ CONTROLLER_ROLE = "controller"
 BACKUP_ROLE = "backup"
 
 # The maximum number of messages in a handshake.
-_MAX_MESSAGES = 6
+_MAX_HANDSHAKE_MESSAGES = 6
 
 # OpenSSL's messages for an expired certificate. "Unknown CA" is among them because Pulumi renews an expired CA with the
 # same key, and an etcd that still has the expired CA certificate reports the renewed CA as unknown (tested with etcd
 # 3.7). No other update causes that error.
-_EXPIRY_WORDS = ("certificate has expired", "ALERT_CERTIFICATE_EXPIRED", "ALERT_UNKNOWN_CA")
+_EXPIRY_MESSAGES = ("certificate has expired", "ALERT_CERTIFICATE_EXPIRED", "ALERT_UNKNOWN_CA")
 
 
 class CertificateError(Exception):
@@ -170,7 +170,7 @@ def tls_error_text(error: Exception) -> str:
 
 def is_expiry(error: Exception) -> bool:
     """Return whether an error reports an expired certificate, be it our own, the peer's or a CA's."""
-    return any(words in str(error) for words in _EXPIRY_WORDS)
+    return any(message in str(error) for message in _EXPIRY_MESSAGES)
 
 
 def expiry_or_zero(expires_at: Callable[[], float]) -> float:
@@ -187,7 +187,7 @@ def _handshake(client: ssl.SSLContext, server: ssl.SSLContext) -> Mapping[str, A
     """Do a TLS handshake in memory, and return the certificate that the client sees. Raises ssl.SSLError."""
     to_client, to_server = ssl.MemoryBIO(), ssl.MemoryBIO()
     sides = client.wrap_bio(to_client, to_server), server.wrap_bio(to_server, to_client, server_side=True)
-    for _ in range(_MAX_MESSAGES):
+    for _ in range(_MAX_HANDSHAKE_MESSAGES):
         for side in sides:
             with suppress(ssl.SSLWantReadError):
                 side.do_handshake()

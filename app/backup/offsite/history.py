@@ -24,7 +24,7 @@ class History:
 
     def __init__(self, snapshots: Snapshots) -> None:
         self._snapshots = snapshots
-        self._present: tuple[int, int] | None = None  # the current cluster ID and epoch
+        self._current: tuple[int, int] | None = None  # the current cluster ID and epoch
         self._seen: dict[int, int] = {}  # the epoch of each cluster seen since startup, by cluster ID
         self._running: CountAtRevision | None = None  # the count in etcd's last response
         self._report: _Report | None = None
@@ -37,8 +37,8 @@ class History:
 
     def is_other(self, stored: StoredObject) -> bool:
         """Return whether an object in the bucket belongs to another history. This does not read the volume."""
-        if self._present is not None:
-            cluster, epoch = self._present
+        if self._current is not None:
+            cluster, epoch = self._current
             if stored.cluster == cluster:
                 return False
             if stored.version.epoch >= epoch:
@@ -60,7 +60,7 @@ class History:
         or deliberately restored older data.
         """
         if epoch:
-            self._note_present(cluster, epoch)
+            self._note_current(cluster, epoch)
         self._has_record = True
         if newest and self.is_other(newest) and not (self._report and self._report.stored.cluster == newest.cluster):
             self._report = _Report(newest, max(newest.version.epoch, *self._epochs().values()))
@@ -68,7 +68,7 @@ class History:
     def note_running(self, current: CountAtRevision) -> None:
         """Remember the etcd cluster that is currently running. Raises OSError."""
         self._running = current
-        self._note_present(current.cluster, current.epoch)
+        self._note_current(current.cluster, current.epoch)
         if self._report and current.epoch > self._report.last_epoch:
             self.adopt(self._report.stored)
             self._report = None
@@ -89,8 +89,8 @@ class History:
         data = self._running or self._snapshots.newest()
         return data is not None and stored.version.epoch < first_epoch_of_data(data.epoch, data.revision)
 
-    def _note_present(self, cluster: int, epoch: int) -> None:
-        self._present, self._seen = (cluster, epoch), {**self._seen, cluster: epoch}
+    def _note_current(self, cluster: int, epoch: int) -> None:
+        self._current, self._seen = (cluster, epoch), {**self._seen, cluster: epoch}
 
     def _epochs(self) -> dict[int, int]:
         return {**self._snapshots.epochs(), **self._seen}

@@ -16,7 +16,7 @@ from member.standalone_etcd import BadDataError, DataOperationError
         (DataOperationError("etcd was killed"), 503, "etcd was killed"),
     ],
 )
-def test_only_damaged_upload_is_called_unusable(error, status, description):
+def test_only_damaged_upload_returns_422(error, status, description):
     backup = Mock(**{"upload.side_effect": error})
-    answer = testing.TestClient(create_app(backup)).simulate_put("/files", body=b"a snapshot")
-    assert (answer.status_code, answer.json["description"]) == (status, description)
+    response = testing.TestClient(create_app(backup)).simulate_put("/files", body=b"a snapshot")
+    assert (response.status_code, response.json["description"]) == (status, description)

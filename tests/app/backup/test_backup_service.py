@@ -148,9 +148,9 @@ def has_all_revisions(client, store, number=-1):
     return revisions == [*range(revisions[0], store.revision + 1)] and content["end"] == [1, store.revision]
 
 
-def test_failed_scheduled_snapshot_is_repeated_after_a_minute(client, clock, monkeypatch, wait_for_passes):
+def test_failed_scheduled_snapshot_is_retried_after_a_minute(client, clock, monkeypatch, wait_for_passes):
     with monkeypatch.context() as failing:
-        failing.setattr(member_snapshot, "download", Mock(side_effect=SnapshotError("no room")))
+        failing.setattr(member_snapshot, "download", Mock(side_effect=SnapshotError("no space")))
         clock.advance(300)
         wait_until(lambda: member_snapshot.download.called)
         wait_for_passes()
@@ -159,9 +159,9 @@ def test_failed_scheduled_snapshot_is_repeated_after_a_minute(client, clock, mon
     wait_until(lambda: snapshot_reasons(client) == ["epoch", "schedule"])
 
 
-def test_failed_first_snapshot_is_repeated_after_a_minute(start, clock, monkeypatch, wait_for_passes):
+def test_failed_first_snapshot_is_retried_after_a_minute(start, clock, monkeypatch, wait_for_passes):
     with monkeypatch.context() as failing:
-        failing.setattr(member_snapshot, "download", Mock(side_effect=SnapshotError("no room")))
+        failing.setattr(member_snapshot, "download", Mock(side_effect=SnapshotError("no space")))
         client = start()
         wait_until(lambda: member_snapshot.download.called)
         wait_for_passes()
@@ -170,9 +170,9 @@ def test_failed_first_snapshot_is_repeated_after_a_minute(start, clock, monkeypa
     wait_until(lambda: snapshot_reasons(client) == ["epoch"])
 
 
-def test_failed_snapshot_does_not_delay_next_epochs(client, clock, store, monkeypatch):
+def test_failed_snapshot_does_not_delay_new_epoch_snapshot(client, clock, store, monkeypatch):
     with monkeypatch.context() as failing:
-        failing.setattr(member_snapshot, "download", Mock(side_effect=SnapshotError("no room")))
+        failing.setattr(member_snapshot, "download", Mock(side_effect=SnapshotError("no space")))
         clock.advance(300)
         wait_until(lambda: journal_status(client) and member_snapshot.download.called)
     store.is_down = True
@@ -212,7 +212,7 @@ def test_file_is_sent_whole_or_in_ranges(client):
     assert b"".join(parts) == whole.content
 
 
-def test_full_volume_is_reported_until_it_has_room(client, clock, store, monkeypatch):
+def test_full_volume_is_reported_until_space_is_freed(client, clock, store, monkeypatch):
     with monkeypatch.context() as full:
         full.setattr(os, "fsync", Mock(side_effect=OSError(errno.ENOSPC, "No space left on device")))
         answer = client.simulate_post("/snapshots")
@@ -268,7 +268,7 @@ def test_restarted_backup_verifies_previous_snapshots(client, start, store, tmp_
 
 
 def test_journal_without_base_snapshot_is_a_problem(start, monkeypatch):
-    monkeypatch.setattr(member_snapshot, "download", Mock(side_effect=SnapshotError("an alarm stands")))
+    monkeypatch.setattr(member_snapshot, "download", Mock(side_effect=SnapshotError("an alarm is active")))
     client = start()
-    wait_until(lambda: journal_status(client)["problem"] == "an alarm stands")
+    wait_until(lambda: journal_status(client)["problem"] == "an alarm is active")
     assert journal_status(client)["lag_seconds"] is None

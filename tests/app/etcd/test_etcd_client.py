@@ -63,7 +63,7 @@ def test_call_after_failure_goes_to_another_member(start, connect, caplog, statu
     assert [message.partition(":")[0] for message in caplog.messages] == ["etcd does not answer", "etcd answers again"]
 
 
-def test_client_leaves_member_that_is_down_or_hangs(start, connect, unused_port):
+def test_client_fails_over_from_down_or_hanging_member(start, connect, unused_port):
     with socket.create_server(("127.0.0.1", 0)) as hanging:  # accepts connections, but never reads from them
         client = connect(f"127.0.0.1:{unused_port}", f"127.0.0.1:{hanging.getsockname()[1]}", start())
         for _ in range(2):
@@ -89,7 +89,7 @@ def test_refusal_differs_from_unknown_outcome(start, connect, code, error):
         connect(member).transact(TxnRequest())
 
 
-def test_call_is_repeated_when_etcd_users_changed(start, connect, monkeypatch):
+def test_call_is_retried_when_etcd_users_changed(start, connect, monkeypatch):
     member = start()
     answers = [(grpc.StatusCode.INVALID_ARGUMENT, "etcdserver: revision of auth store is old"), b""]
     monkeypatch.setattr(member, "answers", type("Answers", (), {"get": lambda *_: answers.pop(0)})())
@@ -142,7 +142,7 @@ def test_server_with_invalid_certificate_gets_no_request(start, connect, identit
     assert registry.get_sample_value("counter_etcd_failures_total", {"reason": reason}) == 1
 
 
-def test_channel_is_not_closed_while_stubs_are_made(unused_port, monkeypatch):
+def test_channel_is_not_closed_while_stubs_are_created(unused_port, monkeypatch):
     """Closing the channel while stubs are being created would make gRPC segfault."""
     client = EtcdClient([Endpoint("127.0.0.1", unused_port)])
     closer, has_waited = threading.Thread(target=client.close), []

@@ -14,7 +14,7 @@ def test_invalid_value_is_not_a_total(value):
 
 
 @pytest.mark.parametrize("value", [b"", b"one", b"3 1 00\n", b"3 -1 00", b"3 1 2 w/a/1", "\u0661".encode()])
-def test_invalid_epoch_is_an_error_of_etcd(value):
+def test_invalid_epoch_raises_unreadable_key_error(value):
     with pytest.raises(UnreadableKeyError, match="the key b'epoch' has the value"):
         keys.epoch_in(value)
 

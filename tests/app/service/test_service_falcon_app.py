@@ -8,13 +8,13 @@ class Empty:
         """Respond without a body."""
 
 
-def test_unknown_path_is_quoted_in_part():
+def test_unknown_path_is_truncated_in_error():
     result = TestClient(new_app({"/empty": Empty()})).simulate_get("/" + "x" * 100)
     assert result.status_code == 404
     assert result.json["description"] == f"There is no /{'x' * 79} here, only /empty."
 
 
-def test_wrong_method_is_answered_with_allowed_ones():
+def test_wrong_method_error_lists_allowed_methods():
     result = TestClient(new_app({"/empty": Empty()})).simulate_post("/empty")
     assert (result.status_code, result.headers["allow"]) == (405, "GET, OPTIONS")
     assert result.json["description"] == "/empty takes GET, OPTIONS, but not POST."

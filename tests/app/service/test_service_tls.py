@@ -14,7 +14,7 @@ def test_identity_expires_with_its_certificate(identities):
     assert identity.expires_at() == expiry_of(identity.certificate)
 
 
-def test_identity_expires_with_its_authority(tmp_path):
+def test_identity_expires_with_its_ca(tmp_path):
     identity = Identities(tmp_path, authority_days=1).make("counter")
     assert identity.expires_at() == expiry_of(identity.authorities) < expiry_of(identity.certificate)
 
