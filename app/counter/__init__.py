@@ -1,6 +1,6 @@
-"""The counter: an HTTP app that counts in etcd.
+"""The counter: an HTTP app that stores its counts in etcd.
 
-Code that other programs use, too, is in the packages `service` and `etcd`.
+Code that is shared with other programs is in the packages `service` and `etcd`.
 """
 
-__version__ = "1.2.0"  # as in pyproject.toml, which is not in the images
+__version__ = "1.2.0"  # must match pyproject.toml, which is not copied into the images

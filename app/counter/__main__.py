@@ -27,17 +27,18 @@ from service.environment import SettingsError, new_parser
 from service.metrics_port import serve_metrics
 from service.sockets import listen, raise_open_file_limit
 
-# Seconds for which /healthz may repeat the number of members, so that many probes don't mean many requests to etcd.
+# Seconds for which /healthz caches the member count, so that frequent probes don't each query etcd.
 MEMBERS_MAX_AGE = 0.5
 
 
 def main() -> int:
-    """Serve until the process gets a signal to stop.
+    """Serve until the process receives SIGTERM or SIGINT.
 
-    Returns the exit code: 0 after such a signal, 2 if the environment is wrong.
+    Returns the exit code: 0 after such a signal, 2 if an environment variable is invalid.
     """
     parser = new_parser("counter", __doc__, Settings)
-    # Earlier releases would ignore the variable, and let everybody count. They reject this option, and don't start.
+    # Earlier releases ignore COUNTER_CLIENTS, so they would serve everybody without a token. Passing this option
+    # prevents that, because they don't know the option and refuse to start.
     parser.add_argument("--require-tokens", action="store_true", help="don't start without COUNTER_CLIENTS")
     arguments = parser.parse_args()
     try:
@@ -53,7 +54,7 @@ def main() -> int:
 
 
 def _read_clients(text: str, *, is_required: bool) -> Clients:
-    """Return the clients. Raises SettingsError, which does not quote the text, as it may have a token by mistake."""
+    """Parse COUNTER_CLIENTS. Raises SettingsError, which never quotes the text in case it contains a token."""
     try:
         return parse_clients(text) if text or is_required else Clients()
     except ValueError as error:
@@ -81,8 +82,8 @@ def _serve(config: Settings, clients: Clients) -> None:
         serve_metrics(config.metrics_port, metrics.registry, config.identity, resources, config.listen_ip)
         if config.loopback_port:
             serve_loopback(config.loopback_port, dependencies)
-        # All objects so far live as long as the process. If the garbage collector checked them again and again, it
-        # would stop everything for 30 ms every other second under load.
+        # The objects created so far live as long as the process, so exclude them from garbage collection. Scanning them
+        # would pause the process for 30 ms every other second under load.
         gc.freeze()
         serve(server)
 
@@ -94,7 +95,7 @@ def _listener(config: Settings) -> socket.socket:
 def _count_members(replica: Replica, etcd: EtcdClient) -> int:
     """Return how many members etcd has.
 
-    Raises EtcdUnavailableError while this replica can't count, because it must not be ready then.
+    Raises EtcdUnavailableError while this replica can't count, so that its readiness probe fails.
     """
     if not replica.has_receipt:
         raise EtcdUnavailableError("this replica has no receipt")

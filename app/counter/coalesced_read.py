@@ -1,4 +1,4 @@
-"""Reads of etcd that many callers share, so that only one runs at a time."""
+"""Coalesces concurrent etcd reads, so that only one runs at a time."""
 
 import threading
 import time
@@ -10,37 +10,37 @@ from etcd.errors import EtcdUnavailableError
 
 _Answer = TypeVar("_Answer")
 
-# Seconds between an unanswered read and the next attempt, which goes to another member of etcd.
+# Seconds to wait before retrying a read that etcd did not answer. The retry goes to another etcd member.
 RETRY_INTERVAL = 0.1
 
 
 class CoalescedRead(Generic[_Answer]):
     """Combines the reads of many callers. Safe for use by many threads.
 
-    Each read has the queries of all callers that were waiting when it began, and answers them all. So no answer is
-    older than the call that gets it, unless `max_age` allows that, and etcd gets only one read at a time.
+    Each read serves the queries of all callers that were waiting when it started. So etcd gets only one read at a time,
+    and a caller never gets data from before its call, unless `max_age` allows cached data.
     """
 
     def __init__(self, read: Callable[[Collection[Any]], _Answer], timeout: float = 0.0, max_age: float = 0.0) -> None:
-        """Callers also get the exceptions of `read`, but EtcdUnavailableError only after `timeout`.
+        """Wrap `read`. Its exceptions propagate to the callers, but EtcdUnavailableError is retried first.
 
         Args:
             read: Returns the answer to all queries that it is given. It runs in a separate thread.
-            timeout: Seconds for which to repeat a read that etcd does not answer.
-            max_age: Seconds for which later callers may get the same answer, counted from the beginning of its read.
+            timeout: Seconds for which to retry a read that etcd does not answer.
+            max_age: Seconds for which an answer is cached for later callers, measured from the start of its read.
         """
         self._read = read
         self._timeout = timeout
         self._max_age = max_age
         self._lock = threading.Lock()
         self._executor = ThreadPoolExecutor(1, "read")
-        # The latest answer, and until when later callers may get it: one tuple, so that reading it needs no lock.
+        # The cached answer and its expiry time. They are in one tuple so that they can be read without the lock.
         self._latest_answer: tuple[Future[_Answer], float] = Future(), 0.0
         self._next_answer: Future[_Answer] | None = None
         self._queries: set[Hashable] = set()
 
     def submit(self, *queries: Hashable) -> Future[_Answer]:
-        """Return the answer of the next read, or a recent answer if `max_age` allows it."""
+        """Return a future for the answer of the next read, or for the cached answer if `max_age` allows it."""
         now = time.monotonic()
         latest_answer, reusable_until = self._latest_answer
         if now < reusable_until:

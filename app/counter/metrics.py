@@ -26,7 +26,7 @@ class Metrics:
     """The metrics of one replica. Safe for use by many threads."""
 
     def __init__(self, versions: Mapping[str, str] | None = None, clients: Collection[str] = ()) -> None:
-        """`versions` has the version of each part of the replica's software. `clients` has the clients' names."""
+        """`versions` maps each software component to its version. `clients` are the client names."""
         registry = self.registry = CollectorRegistry()
         Info("counter_build", "Versions of the replica's software.", registry=registry).info(dict(versions or {}))
 
@@ -41,17 +41,17 @@ class Metrics:
             registry=registry,
         )
 
-        @cache  # finding a metric by its labels takes longer than counting the request
+        @cache  # looking up a metric by its labels takes longer than updating it
         def labeled_metrics(template: str | None, status: str) -> tuple[Counter, Histogram]:
-            # All counters share one route, and so do unknown paths. Otherwise, clients could create any number of
-            # series.
+            # All counter names share one `route` label, and so do all unknown paths. Otherwise, clients could create
+            # any number of time series.
             route = template.removesuffix("/{name}") if template else "other"
             return requests.labels(route, status[:3]), durations.labels(route)
 
         self._labeled_metrics = labeled_metrics
 
         increments = Counter("counter_increments", "Increments, by outcome.", ["outcome"], registry=registry)
-        # All outcomes begin at 0, so that alerts notice the first increment of each.
+        # Initialize every outcome to 0, so that alerts notice its first occurrence.
         self._increments = {outcome: increments.labels(outcome) for outcome in _OUTCOMES}
         by_client = Counter(
             "counter_client_increments", "Increments that got a value, by client.", ["client"], registry=registry
@@ -84,7 +84,7 @@ class Metrics:
         Gauge(name, description, registry=self.registry).set_function(value)
 
     def request_answered(self, route_template: str | None, status: str, seconds: float) -> None:
-        """Count a request. `route_template` is its path as the app defines it, or None if the path is unknown."""
+        """Record a request. `route_template` is its Falcon URI template, or None if the path is unknown."""
         requests, durations = self._labeled_metrics(route_template, status)
         requests.inc()
         durations.observe(seconds)
@@ -93,7 +93,7 @@ class Metrics:
         self._refusals[reason].inc()
 
     def increment_answered(self, outcome: object, client: str = "") -> None:
-        """Count an increment by its outcome: a value, or the reason for none. `client` is "" without tokens."""
+        """Record an increment's outcome: a value, or the reason why it got none. `client` is "" without tokens."""
         if isinstance(outcome, int):
             label = "counted"
             if client:
@@ -103,6 +103,6 @@ class Metrics:
         self._increments[label].inc()
 
     def room_taken(self, client: str) -> None:
-        """Count an increment that has added a key or a counter. `client` is "" without tokens."""
+        """Record an increment that has added an idempotency key or a counter. `client` is "" without tokens."""
         if client:
             self._additions_by_client[client].inc()

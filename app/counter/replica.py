@@ -1,4 +1,4 @@
-"""One replica of the counter: its threads count increments, keep its receipt, and delete old results."""
+"""One replica of the counter. Its threads count increments, keep its receipt alive, and delete old results."""
 
 import logging
 import threading
@@ -30,17 +30,18 @@ from etcd.errors import EtcdError, EtcdUnavailableError
 
 _log = logging.getLogger(__name__)
 
-# Seconds that a client waits at most. etcd usually elects a new leader sooner, and then the increment is counted.
+# The maximum time that a client waits, in seconds. An etcd leader election usually ends sooner, so increments that
+# arrive during an election are still counted.
 CLIENT_TIMEOUT = 3.0
 
-# Seconds between two checks for clients whose timeout is over.
+# Seconds between checks for increments that have timed out.
 _TIMEOUT_CHECK_INTERVAL = 0.1
 
-# Seconds between two checks of the receipt while no client counts, and between two keepalives of its lease.
+# Seconds between checks that the receipt still exists while the replica is idle, and between keepalives of its lease.
 _RECEIPT_CHECK_INTERVAL = 1.0
 _KEEPALIVE_INTERVAL = 5.0
 
-# Seconds between two passes that delete old results, also if the last one failed.
+# Seconds between passes that delete old results, whether or not the previous pass succeeded.
 _CLEANUP_INTERVAL = 5.0
 
 # Seconds before a retry if etcd did not answer.
@@ -59,11 +60,11 @@ class Replica:
 
     Attributes:
         is_etcd_full: Whether etcd accepts no more writes, because its database is full.
-        room: The room for keys and counters.
+        room: The capacity for idempotency keys and counters.
     """
 
     def __init__(self, etcd: EtcdClient, settings: Settings, metrics: Metrics, timeout: float = CLIENT_TIMEOUT) -> None:
-        """Start the threads. Clients wait for `timeout` seconds at most. Raises OSError if the peer port is taken."""
+        """Start the threads. Clients wait for at most `timeout` seconds. Raises OSError if the peer port is in use."""
         self._etcd = etcd
         self._settings = settings
         self._timeout = timeout
@@ -81,7 +82,7 @@ class Replica:
         self.room = Room(settings.max_database_bytes)
         # Sorted by time, because all increments have the same timeout.
         self._deadlines: deque[tuple[float, PendingIncrement]] = deque()
-        # Each kind has its own reads, so that nobody who wants one total waits for pages of a thousand.
+        # Coalesce each kind of read separately, so that a read of one total never waits for a page of a thousand.
         self._fetches = CoalescedRead(partial(self._read, read_totals), timeout)
         self._pages = CoalescedRead(partial(self._read, read_totals), timeout)
         self._key_lookups = CoalescedRead(partial(self._read, read_known_keys), timeout)
@@ -129,11 +130,11 @@ class Replica:
         above: int = 0,
         client: str = "",
     ) -> PendingIncrement:
-        """Begin to add `by` to a counter's total, or to `above` if that is larger, unless the sum exceeds `limit`.
+        """Start an increment: add `by` to the larger of the counter's total and `above`, unless that exceeds `limit`.
 
-        The outcome is available within the client's timeout. An increment with a key is counted only once, and each
-        repeat gets the same value. So a repeat with the same key is safe after any outcome. `client` is the name of
-        the client, or "" without tokens.
+        The outcome is available within the client timeout. An increment with an idempotency key is counted only once,
+        and each retry gets the same value. So a retry with the same key is safe after any outcome. `client` is the
+        client's name, or "" without tokens.
         """
         result_key = None if key is None else keys.result_key(name, key)
         increment = PendingIncrement(name, by, result_key, limit, above)
@@ -141,7 +142,7 @@ class Replica:
         result = state.result(result_key) if result_key is not None and self.has_receipt else None
         total = state.total_of(name).value
         increment.may_need_room = result is None and (result_key is not None or not total)
-        # If the result is above the total, only etcd can say whether the counter was deleted, or this replica lags.
+        # If the result is above the total, either the counter was deleted or this replica lags. Only etcd can tell.
         if result is not None and keys.first_number(result) <= total:
             increment.settle_repeat(outcome_from_result(result, by, total))
             return increment
@@ -155,25 +156,25 @@ class Replica:
         return increment
 
     def _add_if_repeat(self, increment: PendingIncrement, known_keys: Future[set[bytes]]) -> None:
-        """Refuse an increment for which there is no room, unless etcd knows its key. A repeat needs no room."""
+        """Queue an increment despite full capacity if it is a retry, which stores nothing new. Otherwise, refuse it."""
         if known_keys.exception() is None and increment.result_key in known_keys.result():
             self._inbox.add(increment)
         else:
             increment.settle(IncrementFailure.NO_ROOM)
 
     def fetch(self, query: TotalsQuery) -> Future[TotalsByQuery]:
-        """Begin to read a total, which includes every increment that was answered before this call.
+        """Start to read a total. The total includes every increment that was answered before this call.
 
         The future raises EtcdError.
         """
         return self._fetches.submit(query)
 
     def fetch_page(self, queries: Collection[TotalsQuery]) -> Future[TotalsByQuery]:
-        """Begin to read many totals, as `fetch` reads one."""
+        """Start to read a page of totals, with the same guarantees as `fetch`."""
         return self._pages.submit(*queries)
 
     def close(self) -> None:
-        """Count the waiting increments, give the receipt back, and stop. Takes _STOP_TIMEOUT seconds at most."""
+        """Count the waiting increments, release the receipt, and stop. Takes at most _STOP_TIMEOUT seconds."""
         deadline = time.monotonic() + _STOP_TIMEOUT
         self._stopping.set()
         self._inbox.wake()
@@ -190,7 +191,7 @@ class Replica:
     # The threads
 
     def _count_until_stopped(self) -> None:
-        """Count until this replica stops, and give the receipt back."""
+        """Count until this replica stops, and then release the receipt."""
         commit_duration = 0.0
         try:
             while not self._is_done():
@@ -210,14 +211,14 @@ class Replica:
         return self._stop_now.is_set() or (self._stopping.is_set() and len(self._inbox) == 0)
 
     def _wait_before_retry(self) -> None:
-        """Wait before a retry. Raises _StoppedError if there is no time left."""
+        """Wait before a retry. Raises _StoppedError if the replica is stopping and _STOP_TIMEOUT has expired."""
         if self._stop_now.wait(_RETRY_INTERVAL):
             raise _StoppedError
 
     def _send_to_committer(self, batch: Batch) -> BatchOutcome | None:
         """Have the committer, which is the replica with the oldest receipt, commit a batch.
 
-        Returns None if that is this replica, or if it is not known or not reachable.
+        Returns None if this replica is the committer, or if the committer is unknown or unreachable.
         """
         address = address_in(self.epoch_state.oldest_receipt())
         if address in ("", self._address):
@@ -242,7 +243,7 @@ class Replica:
             self._attempt("check how full etcd is", self._check_database_size)
 
     def _time_out_clients(self) -> None:
-        """Answer clients whose timeout is over, even if etcd does not answer."""
+        """Settle increments that have timed out, so that clients get a response even if etcd does not answer."""
         while not self._stop_now.wait(_TIMEOUT_CHECK_INTERVAL):
             while self._deadlines and (self._deadlines[0][1].outcome or self._deadlines[0][0] <= time.monotonic()):
                 _, increment = self._deadlines.popleft()
@@ -267,13 +268,13 @@ class Replica:
     def _attempt(self, description: str, function: Callable[..., object], *arguments: object) -> bool:
         """Call a function, and return whether it succeeded. If not, the caller tries again later.
 
-        `description` follows "can't" in the log.
+        `description` completes the log message "can't ...".
         """
         try:
             function(*arguments)
             return True
         except (EtcdUnavailableError, ReceiptLostError):
-            return False  # etcd's client has logged it, or the counting thread gets another receipt
+            return False  # the etcd client logs outages, and the counting thread replaces a lost receipt
         except EtcdError as error:
             _log.warning("can't %s: %s", description, error)
             return False

@@ -1,8 +1,8 @@
-"""The room for keys and counters in etcd's database.
+"""Limits the capacity that idempotency keys and counters may use in etcd's database.
 
-All members hold the same data, so they would run out of memory at the same moment. Therefore new keys and counters are
-refused when the room is full. One client with a bug can fill it, and must not stop the others. So there is a reserve
-above the room, which only slow clients may use.
+All members hold the same data, so they would run out of memory at the same moment. Therefore replicas refuse new keys
+and counters when the capacity is used up. One buggy client can use it up, but must not block the other clients. So
+there is a reserve on top of the capacity, which only slow clients may use.
 """
 
 import logging
@@ -10,25 +10,28 @@ import time
 
 _log = logging.getLogger(__name__)
 
-# The reserve is a quarter of the room, but at least as many bytes as a fast client adds before the replicas notice that
-# the room is full. `database_room` in infra/ha_counter/resources/etcd.py leaves space for it.
+# The reserve is a quarter of the capacity, but at least as many bytes as a fast client adds before the replicas notice
+# that the capacity is used up. `database_room` in infra/ha_counter/resources/etcd.py leaves space for the reserve.
 _RESERVE_SHARE = 0.25
 _MIN_RESERVE = 8 * 1024**2
 
-# A client is slow if it asks a replica for one new key or counter a second, and for 600 more at once.
+# A client is slow if it adds at most one key or counter per second on this replica, with bursts of up to 600.
 _SLOW_RATE = 1.0
 _SLOW_BURST = 600
 
 
 class Room:
-    """Decides who may add a key or a counter. One thread calls `update`, and another one `admits`.
+    """Decides which clients may add an idempotency key or a counter.
+
+    One thread calls `update`, and another thread calls `admits`.
 
     Attributes:
-        used_share: How full the room is. It is 0 before the first update, and above 1 while the reserve is in use.
+        used_share: The fraction of the capacity in use. It is 0 before the first update, and above 1 while the reserve
+            is in use.
     """
 
     def __init__(self, size: int) -> None:
-        """`size` is in bytes of a member's database."""
+        """`size` is the capacity, in bytes of a member's database."""
         self._size = size
         self._has_reserve = True
         # For each client, a leaky bucket: its level, and the time at which it had that level.
@@ -40,7 +43,7 @@ class Room:
         return self.used_share > 1
 
     def update(self, in_use: int) -> None:
-        """Note how many bytes of the database are in use."""
+        """Record how many bytes of the database are in use."""
         was_full = self.is_full
         self._has_reserve = in_use <= self._size + max(self._size * _RESERVE_SHARE, _MIN_RESERVE)
         self.used_share = in_use / self._size
@@ -57,15 +60,15 @@ class Room:
     def admits(self, client: str) -> bool:
         """Return whether a client may add a key or a counter now.
 
-        Without tokens, `client` is "". Nobody uses the reserve then, because all clients look the same.
+        Without tokens, `client` is "". The reserve is then never used, because clients can't be told apart.
         """
         return not self.is_full or (bool(client) and self._has_reserve and self._is_slow(client))
 
     def _is_slow(self, client: str) -> bool:
-        """Note a request of this client, and return whether it has sent few.
+        """Record a request from this client, and return whether the client is within the rate limit for the reserve.
 
-        Refused requests fill the bucket, too, so that a fast client gets no share of the reserve. The level has a
-        maximum, so that the client is slow again ten minutes after its repair.
+        Refused requests also fill the leaky bucket, so that a fast client gets no share of the reserve. The level is
+        capped, so that a client counts as slow again ten minutes after it stops sending.
         """
         now = time.monotonic()
         level, since = self._buckets.get(client, (0.0, now))

@@ -5,14 +5,14 @@ from dataclasses import dataclass
 from etcd.endpoints import EtcdSettings
 from service.environment import parse_nonblank, parse_port, parse_url, variable, whole_number
 
-# Bytes of a member's database that may be in use before new keys and new counters are rejected. This is far less than
-# etcd's own default, because all members hold the same data, and so would become full within seconds of each other.
+# Bytes of a member's database that may be in use before new keys and counters are rejected. This is far below etcd's
+# default quota, because all members hold the same data, and so would become full within seconds of each other.
 _DEFAULT_ROOM = 128 * 1024**2
 
 
 @dataclass(frozen=True, kw_only=True)
 class Settings(EtcdSettings):
-    """The settings of a replica. It uses its `identity` for TLS with everything but its clients."""
+    """The settings of a replica. It uses its `identity` for TLS on all connections except those from clients."""
 
     node: str = variable("MY_NODE_NAME", parse_nonblank, "the name of the node that the pod runs on")
     namespace: str = variable("MY_POD_NAMESPACE", parse_nonblank, "the namespace of the pod")

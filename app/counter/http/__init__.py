@@ -1,4 +1,4 @@
-"""The HTTP server and the Falcon app: they read requests, begin the work for them, and send the answers.
+"""The HTTP server and the Falcon app, which read requests, start the work for them, and send the responses.
 
 Code that counts belongs in `counter.protocol`.
 """

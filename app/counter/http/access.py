@@ -1,7 +1,9 @@
-"""The clients, and the counters that each may use. Each path's handler says what it needs.
+"""Authentication and authorization: the clients, and the counters that each may use.
 
-A client shows a token with each request (RFC 6750). Replicas know only the tokens' hashes. Tokens are long and random,
-so a fast hash is enough, and the time that a lookup takes says nothing about a token.
+Each handler checks the permission that its route requires.
+
+A client sends a bearer token with each request (RFC 6750). Replicas know only the token hashes. Tokens are long and
+random, so a fast hash is enough, and the timing of a lookup reveals nothing about a token.
 """
 
 import hashlib
@@ -27,7 +29,7 @@ class Refusal(StrEnum):
 
 
 class RefusedError(falcon.HTTPError):
-    """The answer to a request that has no valid token (401), or whose client lacks a right (403)."""
+    """The error for a request that has no valid token (401), or whose client lacks permission (403)."""
 
     def __init__(self, reason: Refusal, description: str) -> None:
         self.reason = reason
@@ -39,7 +41,7 @@ class RefusedError(falcon.HTTPError):
 
 
 class CounterSet:
-    """The counters that match one of some patterns. A pattern is a name, or a prefix with a final `*`."""
+    """The counters that match a list of patterns. A pattern is a counter name, or a prefix followed by `*`."""
 
     def __init__(self, patterns: Sequence[str]) -> None:
         self.names = frozenset(pattern for pattern in patterns if not pattern.endswith("*"))
@@ -51,7 +53,7 @@ class CounterSet:
 
 @dataclass(frozen=True)
 class Client:
-    """A client and its rights. The methods raise RefusedError if it lacks one."""
+    """A client and its permissions. The `require_` methods raise RefusedError if the client lacks permission."""
 
     name: str
     countable: CounterSet
@@ -73,13 +75,13 @@ class Client:
         return RefusedError(Refusal.NOT_ALLOWED, f"The client {self.name!r} may not {action}.")
 
 
-# The client of every request, if the config has no `clients`.
+# All requests are attributed to this client if the config has no `clients`.
 EVERYBODY = Client("", countable=CounterSet(["*"]), readable=CounterSet(["*"]))
 
 
 @dataclass(frozen=True)
 class Clients:
-    """All clients, by the hashes of their tokens. If `by_hash` is None, no token is needed."""
+    """All clients, indexed by token hash. If `by_hash` is None, no token is needed."""
 
     by_hash: Mapping[str, Client] | None = None
 
@@ -88,7 +90,7 @@ class Clients:
         return {client.name for client in (self.by_hash or {}).values()}
 
     def identify(self, environ: Mapping[str, Any]) -> Client:
-        """Return the client whose token a request has. Raises RefusedError if there is none."""
+        """Return the client that owns the request's token. Raises RefusedError if the token is missing or unknown."""
         if self.by_hash is None:
             return EVERYBODY
         scheme, _, token = environ.get("HTTP_AUTHORIZATION", "").partition(" ")
@@ -101,12 +103,12 @@ class Clients:
 
 
 def token_hash(token: str) -> str:
-    """Return a token's hash as the config has it. In WSGI, each character of a header stands for a byte."""
+    """Return a token's hash in the format of the config. WSGI decodes headers as Latin-1, so encode it that way."""
     return f"sha256:{hashlib.sha256(token.encode('latin-1')).hexdigest()}"
 
 
 def parse_clients(text: str) -> Clients:
-    """Read the JSON from `infra/ha_counter/config/clients.py`. Raises ValueError, which quotes none of the text."""
+    """Parse the JSON that `infra/ha_counter/config/clients.py` writes. Raises ValueError without quoting the text."""
     try:
         by_hash: dict[str, Client] = {}
         for name, entry in json.loads(text).items():

@@ -1,8 +1,8 @@
-"""The HTTP interface for clients: a few paths, answered in JSON.
+"""The JSON API for clients.
 
-Many answers must wait for etcd, so their handlers have two methods. For a GET, `begin_get` checks what the client may
-do, and begins the work. The server then serves other clients. When the work is done, Falcon calls `on_get`, which finds
-it in the WSGI environment under PENDING.
+Many responses must wait for etcd, so their handlers work in two steps. For a GET, `begin_get` checks the client's
+permissions and starts the work. The server then serves other clients. When the work is done, Falcon calls `on_get`,
+which finds the finished work in the WSGI environment under PENDING.
 """
 
 from collections.abc import Callable, Mapping
@@ -35,10 +35,10 @@ class Dependencies:
     """The objects and functions that the app needs to answer requests.
 
     Attributes:
-        count_members: Begins to read how many members etcd has, which needs a quorum.
-        is_stopping: Returns whether the replica should get no new clients.
-        node_and_pod: The names of the replica's `node` and `pod`, which are in some answers.
-        read_status: Begins to collect the state of the whole system, as JSON.
+        count_members: Starts to read the number of etcd members. The read needs a quorum.
+        is_stopping: Returns whether the replica is shutting down, and so should get no new clients.
+        node_and_pod: The names of the replica's `node` and `pod`, which some responses include.
+        read_status: Starts to collect the status of the whole system, as JSON.
     """
 
     replica: Replica
@@ -77,7 +77,7 @@ def create_app(dependencies: Dependencies) -> App:
 
 
 def _begin_work(router: CompiledRouter, metrics: Metrics, environ: Environ) -> Work | None:
-    """Call the handler's method that begins the work for this request, if it has one."""
+    """Call the handler's `begin_` method for this request. Returns None if the handler has no such method."""
     route = router.find(environ["PATH_INFO"].removesuffix("/"))
     if route is None:
         return None
@@ -85,7 +85,7 @@ def _begin_work(router: CompiledRouter, metrics: Metrics, environ: Environ) -> W
     begin = getattr(handler, f"begin_{environ['REQUEST_METHOD'].lower()}", None)
     try:
         return begin(environ, **fields) if begin else None
-    except Exception as error:  # the handler raises it again when it makes the answer
+    except Exception as error:  # the handler re-raises the error when it builds the response
         if isinstance(error, RefusedError):
             metrics.request_refused(error.reason)
         failure: Future[NoReturn] = Future()
@@ -94,5 +94,5 @@ def _begin_work(router: CompiledRouter, metrics: Metrics, environ: Environ) -> W
 
 
 def _answer_server_options(req: falcon.Request, resp: falcon.Response, **_: object) -> None:  # noqa: ARG001
-    """Answer `OPTIONS *`, which asks for the server as a whole (RFC 9110 9.3.7)."""
+    """Respond to `OPTIONS *`, which applies to the whole server rather than to a resource (RFC 9110 9.3.7)."""
     resp.set_header("Allow", "GET, HEAD, POST, OPTIONS")

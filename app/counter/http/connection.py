@@ -1,4 +1,4 @@
-"""One connection of the server, whose requests are read and answered one after the other."""
+"""A client connection. Its requests are read and answered one at a time, in order."""
 
 import asyncio
 import random
@@ -10,16 +10,16 @@ from contextlib import suppress
 from counter.http.request_reader import RequestReader
 from counter.http.wsgi import ARRIVED, PARSE_ERROR, PENDING, App, Environ, call_app
 
-# The server asks a client to close its connection after a random time in this range, in seconds. A client that keeps
-# its connection stays with its replica, so a new replica would get no requests from existing clients.
+# The server asks a client to close its connection after a random time in this range, in seconds. Otherwise, clients
+# would stay connected to the same replica, and a new replica would get no requests from them.
 _LIFETIME = (10.0, 20.0)
 
-# Bytes that may arrive after the request in progress before the server stops reading from the client.
+# The server stops reading from a client when this many bytes are buffered behind the request in progress.
 _MAX_UNREAD = 64 * 1024
 
 
 class Connection(asyncio.BufferedProtocol):
-    """One connection. All its methods run in the thread of the server's loop."""
+    """A client connection. All methods run in the thread of the server's event loop."""
 
     transport: asyncio.Transport
     _reader: RequestReader
@@ -32,14 +32,14 @@ class Connection(asyncio.BufferedProtocol):
         open_connections: set["Connection"],
         answer_soon: Callable[["Connection"], None],
     ) -> None:
-        """Make a connection.
+        """Create a connection.
 
         Args:
             app: Answers the requests.
-            stopping: Is set when clients should leave.
-            buffer: Gets the arriving bytes. All connections share it, because a new one each time takes 25 us longer.
-            open_connections: Holds this connection while it is open.
-            answer_soon: Is called, by any thread, when `answer` and `send` are to be called.
+            stopping: Set when the server is shutting down, so that clients should disconnect.
+            buffer: The receive buffer. All connections share it, because allocating one for each read costs 25 us.
+            open_connections: The set to which this connection adds itself while it is open.
+            answer_soon: Schedules the calls of `build_response` and `send`. Any thread may call it.
         """
         self._app = app
         self._stopping = stopping
@@ -48,9 +48,9 @@ class Connection(asyncio.BufferedProtocol):
         self._answer_soon = answer_soon
         self._active_at = time.monotonic()
         self._close_after = self._active_at + random.uniform(*_LIFETIME)
-        self._environ: Environ | None = None  # of the request in progress
-        self._can_write = True  # whether there is room for another answer
-        self._got_eof = False  # whether the client has ended its side
+        self._environ: Environ | None = None  # the request in progress
+        self._can_write = True  # whether the write buffer can take another response
+        self._got_eof = False  # whether the client has half-closed the connection
         self._is_last_request = False  # whether no other request is read after this one
 
     # Called by asyncio
@@ -74,7 +74,7 @@ class Connection(asyncio.BufferedProtocol):
         self._read_next()
 
     def eof_received(self) -> bool:
-        """Keep the connection open, because the client may still wait for answers."""
+        """Keep the connection open, because the client may still be waiting for responses."""
         self._got_eof = True
         self._read_next()
         return True
@@ -89,7 +89,7 @@ class Connection(asyncio.BufferedProtocol):
     # Requests
 
     def _read_next(self) -> None:
-        """Begin the next request if it is its turn. Stop reading from the client while too much is unread."""
+        """Start the next request once the previous one is answered. Pause reading while too much input is buffered."""
         if self._environ is None and self._can_write:
             if self._reader.unread and not self._reader.is_arriving:
                 self._active_at = time.monotonic()
@@ -112,12 +112,12 @@ class Connection(asyncio.BufferedProtocol):
         else:
             work.add_done_callback(lambda _: self._answer_soon(self))
 
-    # Answers
+    # Responses
 
     def answer(self) -> bytes:
-        """Return the answer to the request in progress, for `send`."""
+        """Return the response to the request in progress. Pass it to `send`."""
         assert self._environ is not None
-        # If the next request has already arrived on this connection, it is answered, too, unless the server stops.
+        # An expired connection stays open while it has pipelined requests, unless the server is stopping.
         is_expired = self._active_at > self._close_after and not self._reader.unread
         self._is_last_request |= is_expired or self._stopping.is_set()
         return call_app(self._app.answer, self._environ, is_last=self._is_last_request)
@@ -130,15 +130,15 @@ class Connection(asyncio.BufferedProtocol):
         self.transport.write(answer)
         if self._is_last_request:
             self._reader.unread = b""
-            # The client closes the connection. If the server closed it while the client still sends, the connection
-            # would be reset, and the client might never read this answer.
+            # Only half-close, and let the client close the connection. A full close while the client is still sending
+            # would reset the connection, and the client might never read this response.
             with suppress(OSError):  # the client is gone
                 self.transport.write_eof()
             self._read_next()
         elif self._reader.unread or self._got_eof:
             asyncio.get_running_loop().call_soon(self._read_next)  # other connections get their turn first
 
-    # The end of the connection
+    # Closing the connection
 
     def close_if_slow(self, max_idle: float, max_arrival: float) -> None:
         """Close the connection if it is idle for more than `max_idle` seconds, or a request arrives too slowly."""
@@ -147,5 +147,5 @@ class Connection(asyncio.BufferedProtocol):
             self.transport.abort()  # `close` would wait forever for a client that reads nothing
 
     def has_work(self) -> bool:
-        """Whether a request or an answer is in progress."""
+        """Whether a request or a response is in progress."""
         return bool(self._environ or self._reader.is_arriving or self.transport.get_write_buffer_size())

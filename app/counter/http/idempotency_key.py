@@ -1,7 +1,7 @@
-"""The header Idempotency-Key. Replicas normalize its key, and etcd stores a hash of the normalized key.
+"""Parses the Idempotency-Key header. Replicas normalize the key, and etcd stores a hash of the normalized key.
 
-draft-ietf-httpapi-idempotency-key-header-07 defines the header as a string of a structured field (RFC 9651 3.3.3),
-which is quoted. Most clients send it without the quotes. Both are the same key.
+draft-ietf-httpapi-idempotency-key-header-07 defines the header as a structured field string (RFC 9651 3.3.3), which is
+quoted. Most clients omit the quotes, so the quoted and the unquoted form are treated as the same key.
 """
 
 import hashlib
@@ -12,38 +12,38 @@ _MAX_LENGTH = 255
 
 _HEADER = re.compile(r'"(?P<quoted>(?:[ !#-\[\]-~]|\\["\\])*)"|(?P<bare>[!#-~][!-~]*)')
 
-# A key like this stays as it is. All other keys are normalized to a text that begins with ~, so they can't equal it.
+# Plain keys are left unchanged. All other keys are normalized to a hash prefixed with ~, so the two kinds can't
+# collide.
 _PLAIN = re.compile(r"[A-Za-z0-9_.:-]{1,64}")
 
-# With this many bytes, two keys never have the same hash by chance. An encoded hash is shorter than the longest plain
-# key.
+# This many bytes rule out accidental hash collisions, and the encoded hash is still shorter than the longest plain key.
 _HASH_BYTES = 24
 
-# A template that nobody filled in, whatever is between its brackets: ${...}, #{...}, @{...}, {{...}} or $(...).
+# A template placeholder that was not substituted: ${...}, #{...}, @{...}, {{...}} or $(...).
 _TEMPLATE = re.compile(r"[$#@{]\{.*\}|\$\(.*\)")
 
-# What is a mistake only in a key without a digit: {...}, <...>, $ID, %s, and what languages print for a missing value.
-# JSON and e-mail addresses have these brackets, too, but with " or @ between them.
+# Patterns that indicate a mistake only if the key has no digit: {...}, <...>, $ID, %s, and the words that programming
+# languages print for a missing value. Brackets around " or @ are allowed, because JSON and e-mail addresses have them.
 _SHORT_TEMPLATE = re.compile(r'[{<][^"@]*[}>]|(?<![A-Za-z])\$[A-Za-z_]+$|%(\(\w+\))?[sdv](?![A-Za-z])|\[object ')
 _MISSING_VALUES = ("undefined", "null", "NULL", "None", "nil", "NaN")
 _DIGIT = re.compile("[0-9]")
 
 _NIL_UUID = "00000000-0000-0000-0000-000000000000"
 
-# The header's name as people vary and misspell it, without its hyphens. Other services have headers of their own, such
-# as I-Twilio-Idempotency-Token, with which their webhooks count as with any other header.
+# Matches variants and misspellings of the header name, with hyphens removed. It deliberately does not match other
+# services' headers, such as I-Twilio-Idempotency-Token, so that their webhooks are still counted.
 _KEY_NAME = re.compile(r"x?i[a-z]{1,3}mpot[a-z]{3,5}(key|id|token)?")
 
 
 def is_key_name(name: str) -> bool:
-    """Return whether people mean the key by this name of a header, a parameter or a field."""
+    """Return whether a header, parameter or field name is a variant or misspelling of Idempotency-Key."""
     return _KEY_NAME.fullmatch(re.sub("[-_ ]", "", name.lower())) is not None
 
 
 def normalized_key(header: str) -> str:
-    """Return the key in a header. It has 64 characters at most, and is the same with and without quotes.
+    """Return the normalized key from a header value. It has at most 64 characters, and quoting does not affect it.
 
-    Raises ValueError, whose text says what is allowed, if the header has no valid key.
+    Raises ValueError if the key is invalid. The error message says what is allowed.
     """
     matched = _HEADER.fullmatch(header)
     key = matched and (matched["bare"] or re.sub(r"\\(.)", r"\1", matched["quoted"]))
@@ -62,10 +62,10 @@ def normalized_key(header: str) -> str:
 
 
 def _is_placeholder(key: str) -> bool:
-    """Return whether a program has sent this key by mistake. All its increments would get the same value."""
+    """Return whether the key is a placeholder sent by mistake. All increments with it would get the same value."""
     if _TEMPLATE.search(key) or _NIL_UUID in key:
         return True
-    if _DIGIT.search(key):  # as nearly always. `order-17-null` still differs from order to order
+    if _DIGIT.search(key):  # the common case; even `order-17-null` is unique per order
         return False
     words = re.split("[^A-Za-z]+", key)
     return bool(_SHORT_TEMPLATE.search(key)) or any(

@@ -1,7 +1,7 @@
-"""The port on which `ha-counter` and `make` read the state and the count without a token.
+"""The port on which `ha-counter` and `make` read the status and the count without a token.
 
-It listens only on the pod's loopback address, so it is reached with `kubectl port-forward`. The clients' port can't
-trust that address instead, because the proxy of a service mesh may connect from there.
+It listens only on the pod's loopback address, so it is reached with `kubectl port-forward`. A separate port is needed
+because the client port can't trust loopback connections, which may come from a service mesh proxy.
 """
 
 import json
@@ -15,7 +15,7 @@ from service.http_server import HttpServer
 
 
 def serve_loopback(port: int, dependencies: Dependencies) -> None:
-    """Serve /status and /fetch in threads until the process ends. Raises OSError if the port is taken."""
+    """Serve /status and /fetch in background threads until the process exits. Raises OSError if the port is in use."""
 
     def fetch() -> bytes:
         query = total_query("")

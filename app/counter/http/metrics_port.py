@@ -1,7 +1,7 @@
-"""Kubernetes' probes and the versions, which a replica serves on its port `metrics`.
+"""The Kubernetes probe endpoints and /version, which a replica serves on its `metrics` port.
 
-Clients can't reach this port, and it has its own connections and threads. So the probes are answered even if there are
-too many clients, and they can fail if the loop that serves clients hangs.
+Clients can't reach this port, and it has its own connections and threads. So probes get a response even when clients
+overload the replica, and they can report that the event loop for clients hangs.
 """
 
 from collections.abc import Callable, Mapping
@@ -17,17 +17,17 @@ from service.falcon_app import FunctionResource
 def resources(
     dependencies: Dependencies, versions: Mapping[str, str], is_hanging: Callable[[], bool]
 ) -> dict[str, object]:
-    """Return Falcon resources by their paths. `is_hanging` returns whether clients are no longer served."""
+    """Return the Falcon resources by path. `is_hanging` returns whether the event loop for clients hangs."""
     healthz = Healthz(dependencies.count_members, dependencies.node_and_pod, dependencies.is_stopping)
 
     def livez() -> bytes:
-        """Fail if clients are not served at all. Without etcd they get errors, but a restart would not help."""
+        """Fail only if the event loop hangs. An etcd outage is no reason to fail, because a restart would not help."""
         if is_hanging():
             raise falcon.HTTPServiceUnavailable(description="The loop that serves clients hangs.")
         return b'{"message": "Status OK"}'
 
     def readyz() -> bytes:
-        """Fail if clients are not served, or would get an error from `/healthz`."""
+        """Fail if the event loop hangs, or if `/healthz` on the client port would return an error."""
         livez()
         return healthz.response_body(dependencies.count_members())
 

@@ -1,8 +1,8 @@
-"""Parameters of an increment that a client has put into the wrong place, has garbled, or has given another name.
+"""Detects increment parameters that are misplaced, garbled or misnamed.
 
-Such an increment would count, but not as the client means, and nobody would notice. So it is rejected. All other
-unknown parameters and bodies are ignored, because webhooks have bodies of their own, and caches and advertisers add
-parameters.
+If such a parameter were ignored, the increment would silently count differently than the client intended, so the
+request is rejected. All other unknown parameters and bodies are ignored, because webhooks send their own bodies, and
+cache busters and ad trackers add parameters.
 """
 
 import json
@@ -19,8 +19,9 @@ from falcon.media import MultipartFormHandler
 from counter.http.idempotency_key import is_key_name
 from service.falcon_app import MAX_QUOTED
 
-# What other counters call our parameters, in small letters, without `-` and `_`. For example, CountAPI has `amount`,
-# Abacus `value`, Infinispan `delta` and `upper-bound`, Redis `increment` and `ubound`, PostgreSQL `minvalue`.
+# The names that other counter services use for our parameters, in lowercase and without `-` and `_`. For example,
+# CountAPI has `amount`, Abacus `value`, Infinispan `delta` and `upper-bound`, Redis `increment` and `ubound`, and
+# PostgreSQL `minvalue`.
 _OTHER_NAMES = {
     "by": {
         "amount",
@@ -42,29 +43,29 @@ _OTHER_NAMES = {
     },
 }
 
-# These mean `above` only in an address that has nothing else but our parameters. Pages of lists have an `offset`, and
-# webhooks for text messages have a phone number as `from`.
+# These names are taken to mean `above` only if the URL has no other unknown parameter. They have other uses, too:
+# pagination uses `offset`, and SMS webhooks send a phone number as `from`.
 _AMBIGUOUS_NAMES = {"after", "from", "last", "offset", "since"}
 
-# Longer names can't be a misspelled `limit` or `above`, and comparing them takes long.
+# Longer names can't be a misspelled `limit` or `above`, so skip the slow comparison for them.
 _MAX_MISSPELLED_LENGTH = 8
 
-# From 0 to 1: how similar to `limit` or `above` a misspelled name is. With a letter too few it has 0.89, with two
-# letters swapped 0.8, but `list` has only 0.67, and `about` 0.6.
+# A name counts as a misspelled `limit` or `above` if its similarity (0 to 1) is at least this. A missing letter scores
+# 0.89 and two swapped letters 0.8, whereas `list` scores only 0.67 and `about` 0.6.
 _MIN_SIMILARITY = 0.8
 
-# Numbers out of range are meant as `by`, too. Python's clients may send 10 as 10.0.
+# Also matches out-of-range numbers, which clients still intend as `by`, and 10.0, which Python clients may send for 10.
 _WHOLE_NUMBER = re.compile(r"\s*[+-]?[0-9]+(\.0)?\s*")
 
-# What separates parameters, also by mistake: a second `?`, the `;` of HTML's `&amp;`, and JSON's escape for `&`.
+# Parameter separators, including mistaken ones: a second `?`, the `;` of HTML's `&amp;`, and JSON's escape for `&`.
 _SEPARATOR = re.compile(r"[&?;]|(?:\\|%5C)u0026", re.IGNORECASE)
 
-# A name and its value, with any signs around them: `limit=2`, but also ` limit[]=2` and `amp;limit:2`.
+# A name and its value, with any punctuation around the name: `limit=2`, but also ` limit[]=2` and `amp;limit:2`.
 _LOOSE_PARAMETER = re.compile(r"(?:\W|amp;)*([A-Za-z][A-Za-z_-]{0,30})\W+(.*)", re.DOTALL)
 
 
 def reject_mistaken_parameters(environ: Mapping[str, Any], body: bytes) -> None:
-    """Reject an increment if its client means a parameter that would be ignored. Raises HTTPBadRequest."""
+    """Raise HTTPBadRequest if the client apparently intended a parameter that would be ignored."""
     parameters = parse_qsl(environ["QUERY_STRING"], keep_blank_values=True)
     names = {name.lower() for name, _ in parameters}
     for name, value in _loose_parameters(environ["QUERY_STRING"]):
@@ -81,7 +82,7 @@ def reject_mistaken_parameters(environ: Mapping[str, Any], body: bytes) -> None:
             description=f"The address has {f'{name}={value}'[:MAX_QUOTED]!r}, but the parameter is called "
             f"`{intended}`: ?{intended}=N.{' The value is then at least N + 1.' if intended == 'above' else ''}"
         )
-    # A client that has `by` in the address knows where parameters belong, so its body is for something else.
+    # A client that puts `by` in the URL knows where parameters belong, so its body must have another purpose.
     if not body or "by" in names:
         return
     if misplaced := _parameter_in_body(body, environ.get("CONTENT_TYPE", "")):
@@ -91,7 +92,7 @@ def reject_mistaken_parameters(environ: Mapping[str, Any], body: bytes) -> None:
 
 
 def reject_misplaced_key(environ: Mapping[str, Any], body: bytes) -> None:
-    """Reject an increment whose key is in the address, or in a body with only our parameters. Raises HTTPBadRequest."""
+    """Raise HTTPBadRequest if the idempotency key is in the URL, or in a body with only our parameters."""
     names = [name for name, _ in _loose_parameters(environ["QUERY_STRING"])]
     content = _content(body, environ.get("CONTENT_TYPE", "")) if body else None
     if isinstance(content, dict):
@@ -108,15 +109,15 @@ def reject_misplaced_key(environ: Mapping[str, Any], body: bytes) -> None:
 
 
 def _loose_parameters(query: str) -> list[tuple[str, str]]:
-    """Return the names and values that a person would read in a query, however garbled it is."""
+    """Parse a query string leniently, and return its names and values even if they are garbled."""
     matches = (_LOOSE_PARAMETER.fullmatch(unquote_plus(part)) for part in _SEPARATOR.split(query))
     return [(match[1], match[2]) for match in matches if match]
 
 
 def _intended_parameter(name: str, *, is_alone: bool) -> str | None:
-    """Return the parameter that people mean by a name, or None if they mean something else.
+    """Return the parameter that the client probably means by `name`, or None if it means none of ours.
 
-    `is_alone`: whether all other parameters of the address are ours.
+    `is_alone` says whether `name` is the only unknown parameter in the URL.
     """
     plain_name = re.sub("[-_]", "", name.lower())
     if is_alone and plain_name in _AMBIGUOUS_NAMES:
@@ -130,7 +131,7 @@ def _intended_parameter(name: str, *, is_alone: bool) -> str | None:
 
 
 def _parameter_in_body(body: bytes, content_type: str) -> str | None:
-    """Return the parameter that a client has put into the body, or None if the body is for something else."""
+    """Return the name of a parameter that the client has put into the body, or None if the body has another purpose."""
     content = _content(body, content_type)
     # `axios.post(url, {params: {by: 10}})` sends its options as the body.
     options = content.get("params") if isinstance(content, dict) else None
@@ -146,7 +147,7 @@ def _parameter_in_body(body: bytes, content_type: str) -> str | None:
 
 
 def _content(body: bytes, content_type: str) -> object:
-    """Return a body's content, which may be JSON or a form. Many clients send both without the right type."""
+    """Parse a body as JSON or as a form. Many clients send the wrong Content-Type, so it only identifies multipart."""
     try:
         return json.loads(body)
     except (ValueError, RecursionError):

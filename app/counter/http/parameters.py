@@ -1,4 +1,4 @@
-"""The parameters of a request, from its path, address and headers. All functions raise falcon.HTTPError."""
+"""Parses a request's parameters from its path, query string and headers. Invalid ones raise falcon.HTTPError."""
 
 import re
 from collections.abc import Mapping
@@ -18,14 +18,14 @@ _Default = TypeVar("_Default", str, None)
 _NAME = re.compile(r"(?!\.\.?$)[A-Za-z0-9._~-]{1,100}")
 _MAX_BY = 1_000_000
 
-# JavaScript can't represent all larger numbers.
+# JavaScript's Number.MAX_SAFE_INTEGER. Larger integers lose precision there.
 _MAX_LIMIT = 2**53 - 1
 
-# This leaves seven trillion more numbers that JavaScript can represent.
+# Leaves seven trillion numbers before a total exceeds Number.MAX_SAFE_INTEGER.
 _MAX_ABOVE = 9 * 10**15
 
-# Headers in which browsers and Turbo name the purpose of a request, and those that Next.js and htmx send only in
-# advance.
+# Browsers and Turbo state a request's purpose in _PURPOSE_HEADERS. Next.js and htmx send _PREFETCH_HEADERS only when
+# they prefetch.
 _PURPOSE_HEADERS = {"HTTP_SEC_PURPOSE", "HTTP_X_SEC_PURPOSE", "HTTP_PURPOSE", "HTTP_X_PURPOSE", "HTTP_X_MOZ"}
 _PREFETCH_HEADERS = {"HTTP_NEXT_ROUTER_PREFETCH", "HTTP_X_MIDDLEWARE_PREFETCH", "HTTP_HX_PRELOADED"}
 _SUSPECT_HEADERS = _PURPOSE_HEADERS | _PREFETCH_HEADERS
@@ -33,7 +33,10 @@ _IN_ADVANCE = re.compile("prefetch|prerender|preview", re.IGNORECASE)
 
 
 def check_name(environ: Mapping[str, Any], counter_name: str) -> None:
-    """Reject an invalid name. Without a name, the path must not end with a slash: a script's variable may be empty."""
+    """Reject an invalid counter name.
+
+    A trailing slash without a name is also rejected, because it usually comes from an empty variable in a script.
+    """
     if (counter_name or environ["PATH_INFO"].endswith("/")) and not _NAME.fullmatch(counter_name):
         raise falcon.HTTPBadRequest(
             description=f"The counter's name is {_quote(counter_name)}, but must be 1 to 100 letters of ASCII, digits, "
@@ -42,9 +45,9 @@ def check_name(environ: Mapping[str, Any], counter_name: str) -> None:
 
 
 def by(environ: Mapping[str, Any]) -> int | None:
-    """Return the number to add to a counter, or None if the request names none."""
+    """Return the number to add to the counter, or None if the request has no `by`."""
     body = environ["wsgi.input"].read(-1)
-    if not body and not environ["QUERY_STRING"]:  # as nearly always
+    if not body and not environ["QUERY_STRING"]:  # the common case
         return None
     reject_mistaken_parameters(environ, body)
     if key_header(environ) is None:
@@ -53,14 +56,14 @@ def by(environ: Mapping[str, Any]) -> int | None:
 
 
 def limit_and_above(environ: Mapping[str, Any]) -> tuple[int | None, int]:
-    """Return the largest total that an increment may lead to, or None, and the number that it must get above."""
-    if not environ["QUERY_STRING"]:  # as nearly always
+    """Return the parameters `limit` (None if absent) and `above` (0 if absent)."""
+    if not environ["QUERY_STRING"]:  # the common case
         return None, 0
     return _whole_number(environ, "limit", 0, _MAX_LIMIT), _whole_number(environ, "above", 0, _MAX_ABOVE) or 0
 
 
 def key(environ: Mapping[str, Any]) -> str | None:
-    """Return an increment's normalized key, or None if it has no key."""
+    """Return the request's normalized idempotency key, or None if it has none."""
     header = key_header(environ)
     if header is None:
         if misspelled := environ.get(MISSPELLED_KEY_HEADER):
@@ -73,25 +76,28 @@ def key(environ: Mapping[str, Any]) -> str | None:
 
 
 def reject_prefetch(environ: Mapping[str, Any]) -> None:
-    """Reject an increment that a browser sends before its user opens the address."""
+    """Reject a prefetch, which a browser sends before the user opens the URL."""
     for header in environ.keys() & _SUSPECT_HEADERS:
         if header in _PREFETCH_HEADERS or _IN_ADVANCE.search(environ[header]):
             raise falcon.HTTPForbidden(description="An increment is counted when somebody asks for it, not in advance.")
 
 
 def prefix_and_after(environ: Mapping[str, Any]) -> tuple[str, str]:
-    """Return what the names on a page of counters begin with, and the name that they come after."""
+    """Return the parameters `prefix` and `after`, which select a page of counters."""
     return _parameter(environ, "prefix", ""), _parameter(environ, "after", "")
 
 
 def key_header(environ: Mapping[str, Any]) -> str | None:
-    """Return the header with the key. Go's HTTP client repeats a request on its own if it has either of these two."""
+    """Return the value of Idempotency-Key or X-Idempotency-Key, or None if both are absent.
+
+    Both names are accepted, because Go's HTTP client automatically retries a request that has either header.
+    """
     header: str | None = environ.get("HTTP_IDEMPOTENCY_KEY", environ.get("HTTP_X_IDEMPOTENCY_KEY"))
     return header
 
 
 def _whole_number(environ: Mapping[str, Any], parameter: str, minimum: int, maximum: int) -> int | None:
-    """Return a parameter of the address as a number, or None if the address lacks it."""
+    """Return a query parameter as an integer, or None if it is absent."""
     text = _parameter(environ, parameter, None)
     if text is None:
         return None
@@ -104,9 +110,9 @@ def _whole_number(environ: Mapping[str, Any], parameter: str, minimum: int, maxi
 
 
 def _parameter(environ: Mapping[str, Any], name: str, default: _Default) -> str | _Default:
-    """Return a parameter of the address.
+    """Return a query parameter, or `default` if it is absent.
 
-    Fails if the parameter is in capitals or occurs twice, because nobody would notice that it is ignored.
+    Rejects a parameter that has uppercase letters or occurs twice, because it would otherwise be silently ignored.
     """
     pairs = [pair for pair in parse_qsl(environ["QUERY_STRING"], keep_blank_values=True) if pair[0].lower() == name]
     if [spelling for spelling, _ in pairs] not in ([], [name]):
@@ -118,5 +124,5 @@ def _parameter(environ: Mapping[str, Any], name: str, default: _Default) -> str 
 
 
 def _quote(value: str) -> str:
-    """Return a path or a header as errors quote it. In WSGI, each of its characters stands for a byte."""
+    """Quote a path or a header for an error message. WSGI decodes them as Latin-1, so decode them again as UTF-8."""
     return repr(value.encode("latin-1").decode(errors="replace")[:MAX_QUOTED])

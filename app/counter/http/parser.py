@@ -1,4 +1,4 @@
-"""waitress' parser, but it rejects requests that would keep waitress busy for long, or that waitress would misread."""
+"""A stricter waitress parser, which rejects requests that waitress would parse too slowly or incorrectly."""
 
 import re
 
@@ -11,27 +11,27 @@ from service.http_server import RedactingParser
 
 LIMITS = Adjustments(max_request_header_size=16 * 1024, max_request_body_size=64 * 1024)
 
-# waitress matches start lines and headers with patterns that backtrack, so their time grows with the square of the
-# length. One request of 16 KiB can take a minute, in which nobody else is served. So waitress only gets what its
-# patterns match without backtracking.
+# waitress matches start lines and headers with regular expressions that backtrack, so parsing time is quadratic in the
+# length. One 16 KiB request can block all clients for a minute. These patterns reject such input before waitress sees
+# it.
 _PATH = r'/[!"$-~]*'  # without #, which clients never send
 _START_LINE = re.compile(
     rf"[A-Z]+ (?:{_PATH}|https?://[^/?#@\s]+(?:{_PATH})?|(?<=OPTIONS )\*) HTTP/1\.[01]\r\n".encode()
 )
 _LONG_SPACE = re.compile(rb"[ \t\r\n]{64}")
 
-# Bytes. Connections don't remember longer requests, because idle connections must not use much memory.
+# A connection caches its previous request only up to this many bytes, so that idle connections use little memory.
 _MAX_RAW_BYTES = 1024
 
 _HOST = re.compile(r"(?:[^\s,/?#@:]+|\[[0-9A-Fa-f:.]+\])?(?::[0-9]*)?")
 
 
 class Parser(RedactingParser):
-    """One request as it arrives.
+    """An incremental parser for one request.
 
     Attributes:
         raw: The whole request as the client sent it, or empty if it has a body or is long.
-        misspelled_key_header: The name of a header that is meant as Idempotency-Key, but is not, or "".
+        misspelled_key_header: The name of a header that looks like a misspelled Idempotency-Key, or "".
         connection_close: Whether the connection is closed after this request, and nothing more is read from it.
     """
 
@@ -44,10 +44,10 @@ class Parser(RedactingParser):
     path = query = ""
 
     def received(self, data: bytes) -> int:
-        """Read a part of the request, and return how many of these bytes belong to it."""
+        """Parse more of the request, and return how many bytes of `data` belong to it."""
         consumed: int = super().received(data)
         if not self.headers_finished and not self.completed:
-            # waitress would wait for a CR LF that never comes.
+            # Reject lines that end with a bare LF, because waitress would wait for a CR LF that never comes.
             lines = self.header_plus.lstrip()
             if lines.count(b"\n") > lines.count(b"\r\n"):
                 self.error, self.completed = BadRequest("Lines must end with CR LF, as with `nc -C`"), True
@@ -73,10 +73,10 @@ class Parser(RedactingParser):
         has_chunks = b"\r\ntransfer-encoding:" in header_plus.lower()
         if has_chunks and (b"\r\ncontent-length:" in header_plus.lower() or self.version == "1.0"):
             raise ParsingError("It is not clear where the request ends")
-        self.path = re.sub("//+", "/", self.path)  # some clients send two slashes where they join an address and a path
+        self.path = re.sub("//+", "/", self.path)  # some clients add a second slash when they join a URL and a path
         # waitress only recognizes `close` if it is the header's only value.
         self.connection_close |= has_chunks or "close" in self.headers.get("CONNECTION", "").lower()
-        # waitress drops headers with an underscore, so this looks at the request as it was sent.
+        # waitress drops headers whose names have an underscore, so search the raw request.
         if b"mpot" in header_plus.lower() and not self.headers.keys() & {"IDEMPOTENCY_KEY", "X_IDEMPOTENCY_KEY"}:
             names = (line.partition(":")[0] for line in header_plus.decode("latin-1").split("\r\n")[1:])
             self.misspelled_key_header = next(filter(is_key_name, names), "")

@@ -1,7 +1,7 @@
-"""A parser for requests that are similar to the previous one on the same connection.
+"""A fast path for parsing requests that are similar to the previous one on the same connection.
 
-Clients of a counter send similar requests again and again. waitress takes longer to parse a request than the app takes
-to answer it, so only the first one gets to waitress.
+A counter's clients send nearly identical requests again and again. waitress takes longer to parse a request than the
+app takes to handle it, so waitress parses only the first request of such a series.
 """
 
 import re
@@ -13,11 +13,11 @@ _KEY = re.compile(rb"(?<=\r\nidempotency-key: )[!-~]{0,300}(?=\r\n)", re.IGNOREC
 
 
 class PreviousRequest:
-    """A request without a body. A similar one may have another method, another target and another key."""
+    """A parsed request without a body, used as a template. Only the method, target and idempotency key may differ."""
 
     def __init__(self, raw: bytes, environ: dict[str, Any]) -> None:
         """`raw` is the request as it was sent, and `environ` its WSGI environment."""
-        self._environ = environ.copy()  # the server changes the original
+        self._environ = environ.copy()  # the server modifies the original
         self._before_key, self._after_key = raw[raw.index(b" HTTP/") :], b""
         key = _KEY.search(self._before_key)
         if key and key[0].decode() == environ["HTTP_IDEMPOTENCY_KEY"]:  # there is only one such header

@@ -1,4 +1,4 @@
-"""The requests in the bytes that arrive on one connection."""
+"""Splits the byte stream of one connection into requests."""
 
 from collections.abc import Callable
 
@@ -12,11 +12,11 @@ class RequestReader:
 
     Attributes:
         unread: The bytes that have arrived, and are not parsed yet.
-        has_ended: Whether nothing may be read after the last request.
+        has_ended: Whether the most recent request must be the last one on this connection.
     """
 
     def __init__(self, send: Callable[[bytes], None]) -> None:
-        """`send` writes to the client, which may wait for permission to send a body."""
+        """`send` writes to the client. The reader uses it for `100 Continue`."""
         self.unread = b""
         self.has_ended = False
         self._send = send
@@ -25,7 +25,7 @@ class RequestReader:
 
     @property
     def is_arriving(self) -> bool:
-        """Whether only the beginning of a request has been read."""
+        """Whether a request has been read only partially."""
         return self._parser is not None
 
     def read(self) -> Environ | None:
@@ -52,7 +52,7 @@ class RequestReader:
         self._parser = None
         if parser.empty:
             return None
-        # The server does not wait for the body of a rejected request.
+        # After a parse error, the connection can't be reused, because the server does not read the request's body.
         self.has_ended = parser.connection_close or parser.error is not None
         environ = environ_of(parser)
         self._previous = PreviousRequest(parser.raw, environ) if parser.raw else None

@@ -1,6 +1,7 @@
-"""The bodies of answers and errors.
+"""Builds response bodies, including those of errors.
 
-Falcon gets them as bytes, which are encoded in advance where possible. Its own encoding, `media`, takes twice as long.
+Falcon gets the bodies as bytes, precomputed where possible, because serializing with `Response.media` takes twice as
+long.
 """
 
 import json
@@ -18,17 +19,17 @@ _log = logging.getLogger(__name__)
 
 MEDIA_PROBLEM = "application/problem+json"
 
-# Statuses of temporary errors, and the seconds after which a client may try again.
+# The status codes of temporary errors, and their Retry-After header in seconds.
 _TEMPORARY_ERRORS = (429, 503)
 _RETRY_AFTER = "1"
 
 
 class UnknownOutcomeError(falcon.HTTPError):
-    """An error after which an increment may have been counted. After all others except 500, it was not."""
+    """An error after which the increment may have been counted. Any other error except 500 means that it was not."""
 
 
 def result(work: Any) -> Any:  # noqa: ANN401  # each path has its own type
-    """Return the result of the work for a request. Raises falcon.HTTPError if etcd has none."""
+    """Return the result of a request's work. Raises a 503 error if etcd is unavailable or refused the call."""
     try:
         return work.result()
     except EtcdUnavailableError:
@@ -49,7 +50,7 @@ def json_body(content: str, **fields: str | int) -> bytes:
 def respond_with_value(
     request: falcon.Request, response: falcon.Response, value: int, body: bytes, count_epoch: int
 ) -> None:
-    """Answer with a counter's value: with `body`, or only the number if the client prefers text to JSON."""
+    """Respond with a counter's value: `body` by default, or the bare number if the client prefers plain text."""
     response.set_header("X-Count-Epoch", str(count_epoch))
     if _prefers_text(request.accept):
         response.content_type = "text/plain"
@@ -58,7 +59,7 @@ def respond_with_value(
 
 
 def serialize_error(request: falcon.Request, response: falcon.Response, error: falcon.HTTPError) -> None:
-    """Answer with an error in JSON, as a problem of RFC 9457 if the client accepts that type."""
+    """Serialize an error as JSON, or as problem details (RFC 9457) if the client accepts that media type."""
     if error.status_code in _TEMPORARY_ERRORS:
         response.set_header("Retry-After", _RETRY_AFTER)
     is_unknown = isinstance(error, UnknownOutcomeError | falcon.HTTPInternalServerError)
@@ -75,14 +76,18 @@ def serialize_error(request: falcon.Request, response: falcon.Response, error: f
 
 @lru_cache(maxsize=64)  # clients send the same header again and again
 def _prefers_text(accept: str) -> bool:
-    """Return whether a client asks for text by name, and for JSON either not by name, or with a lower quality."""
+    """Return whether an Accept header prefers text/plain to JSON.
+
+    The header must list text/plain explicitly. On equal quality, text/plain wins against a wildcard, but loses against
+    an explicit application/json.
+    """
     qualities = _qualities(accept)
     text, any_type = qualities.get("text/plain", 0), qualities.get("application/*", qualities.get("*/*", 0))
     return text > qualities[falcon.MEDIA_JSON] if falcon.MEDIA_JSON in qualities else text > 0 and text >= any_type
 
 
 def _qualities(accept: str) -> Mapping[str, float]:
-    """Return the quality of each type in the header Accept. 0 means that the client refuses it (RFC 9110 12.4.2)."""
+    """Return the quality of each media type in an Accept header. 0 means "not acceptable" (RFC 9110 12.4.2)."""
     qualities = {}
     for media_range in accept.lower().replace(" ", "").split(","):
         quality = re.search(r";q=([01](?:\.[0-9]{0,3})?)", media_range)

@@ -1,8 +1,8 @@
 """The HTTP server, in which waitress parses the requests, and asyncio handles the connections.
 
-waitress' own server needs a thread for each request in progress, so clients who wait for etcd block others. Here, one
-thread serves all clients, and handles other requests while one waits for etcd. This makes about twice as many answers a
-second.
+waitress' own server needs a thread for each request in progress, so requests that wait for etcd block other requests.
+Here, one thread serves all clients, and handles other requests while one waits for etcd. This roughly doubles the
+throughput.
 """
 
 import asyncio
@@ -22,13 +22,13 @@ from counter.http.wsgi import App
 
 _log = logging.getLogger(__name__)
 
-_READ_BYTES = 64 * 1024  # at most, each time that the server reads from a connection
+_READ_BYTES = 64 * 1024  # the maximum for one read from a connection
 
-# Connections that the kernel keeps until they are accepted.
+# The number of connections that the kernel queues until they are accepted.
 _BACKLOG = 1024
 
-# Seconds that a connection may be without a request, and that a request may take to arrive. If there are more than
-# _CROWD_SIZE connections, both are _CROWDED_TIMEOUT, to make room for others.
+# Seconds that a connection may be idle, and seconds that a request may take to arrive. With more than _CROWD_SIZE open
+# connections, both timeouts drop to _CROWDED_TIMEOUT, to free connections for other clients.
 #
 # A load balancer must close idle connections before the server does. Otherwise it may send a request into a connection
 # that is being closed. AWS' load balancers wait for 60 seconds by default:
@@ -38,17 +38,18 @@ _ARRIVAL_TIMEOUT = 10.0
 _CROWDED_TIMEOUT = 1.0
 _CROWD_SIZE = 900
 
-# Seconds between two checks for slow connections, and for a signal to stop.
+# Seconds between checks for slow connections and for a stop signal.
 _CHECK_INTERVAL = 0.2
 
-# If there was no check for this many seconds, the loop hangs. Even a thousand requests take only half a second.
+# The event loop counts as hanging after this many seconds without a check. Even a thousand requests take only 0.5 s.
 _HANG_TIMEOUT = 5.0
 
-# Seconds for which new connections are accepted after the signal to stop, because it takes a while until every node
-# knows that this replica should get none.
+# Seconds for which the server still accepts connections after the stop signal, because it takes a while until every
+# node has stopped routing traffic to this replica.
 _DRAIN_TIME = 5.0
 
-# Seconds after that for the last requests. There is a minimum, because new connections may still send one.
+# After the drain time, the server waits at least _MIN_SHUTDOWN_TIME seconds, because new connections may still send a
+# request. It then waits up to _SHUTDOWN_TIMEOUT seconds for the requests in progress.
 _MIN_SHUTDOWN_TIME = 1.0
 _SHUTDOWN_TIMEOUT = 10.0
 
@@ -64,12 +65,12 @@ class Server:
         *,
         is_shared: bool = False,
     ) -> None:
-        """Make a server. It serves when `run` is called.
+        """Create a server. It starts serving when `run` is called.
 
         Args:
             app: Answers the requests.
             listener: Accepts the connections.
-            stopping: Is set by `stop`.
+            stopping: The event that `stop` sets.
             is_shared: Whether other processes accept from the listener, too.
         """
         self.stopping = stopping
@@ -78,12 +79,12 @@ class Server:
         self._new_connection = partial(Connection, app, stopping, buffer, self.connections, self._answer_soon)
         self._can_drain = True
         self._listener = listener
-        # With more, the first process to wake up would accept all waiting connections.
+        # Accept one connection at a time from a shared listener, or the first process to wake up would take them all.
         self._max_accepts = 1 if is_shared else _BACKLOG
         self.port: int = listener.getsockname()[1]
         self._loop = asyncio.new_event_loop()
         self._checked_at = time.monotonic()
-        self._answerable: deque[Connection] = deque()  # whose answers can be made
+        self._answerable: deque[Connection] = deque()  # connections whose responses can be built now
         self._is_wakeup_scheduled = False
 
     def run(self) -> None:
@@ -94,17 +95,17 @@ class Server:
     def stop(self) -> None:
         """Make `run` return soon. A second call ends the drain time at once.
 
-        From now on, each answer asks the client to close its connection. Any thread or signal handler may call this.
+        From now on, each response asks the client to close its connection. Any thread or signal handler may call this.
         """
         self._can_drain = not self.stopping.is_set()
         self.stopping.set()
 
     def is_hanging(self) -> bool:
-        """Whether the loop hangs, so that no client is served. Call this from another thread."""
+        """Whether the event loop hangs, so that no client is served. Call this from another thread."""
         return time.monotonic() - self._checked_at > _HANG_TIMEOUT
 
     def _answer_soon(self, connection: Connection) -> None:
-        """Have a connection's request answered soon. Any thread may call this."""
+        """Schedule the response to a connection's current request. Any thread may call this."""
         self._answerable.append(connection)
         if not self._is_wakeup_scheduled:  # one wakeup is enough for all connections that are added before it
             self._is_wakeup_scheduled = True
@@ -112,9 +113,9 @@ class Server:
                 self._loop.call_soon_threadsafe(self._send_answers)
 
     def _send_answers(self) -> None:
-        """Make all answers that can be made, and only then send them.
+        """Build all responses that are ready, and only then send them.
 
-        If each answer was sent at once, a client process with many connections would wake up again and again.
+        Sending each response immediately would wake a client process with many connections once per response.
         """
         self._is_wakeup_scheduled = False
         answers = []
@@ -128,11 +129,11 @@ class Server:
         asyncio_server = await self._loop.create_server(
             self._new_connection, sock=self._listener, backlog=self._max_accepts
         )
-        self._listener.listen(_BACKLOG)  # `create_server` has set this to `_max_accepts`, too
+        self._listener.listen(_BACKLOG)  # `create_server` has lowered the backlog to `_max_accepts`
         await self._serve_until(self.stopping.is_set)
         await self._serve_until(lambda: not self._can_drain, _DRAIN_TIME)
-        # Clients that have connected by now are still served. asyncio must first finish setting up the connections that
-        # it has accepted, because closing would drop them.
+        # Serve the clients that have already connected. Before closing the server, let asyncio finish setting up the
+        # connections that it has accepted, because closing would drop them.
         self._loop.remove_reader(self._listener)
         await asyncio.sleep(0)
         with suppress(BlockingIOError):
@@ -149,7 +150,7 @@ class Server:
         await asyncio.sleep(0)
 
     async def _serve_until(self, is_done: Callable[[], bool], timeout: float = math.inf) -> None:
-        """Serve until `is_done` returns True, or the timeout is over, and close connections that are too slow."""
+        """Serve until `is_done` returns True or the timeout expires. Meanwhile, close connections that are too slow."""
         deadline = time.monotonic() + timeout
         while time.monotonic() < deadline:
             self._checked_at = time.monotonic()

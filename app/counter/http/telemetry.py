@@ -18,7 +18,7 @@ _is_valid_id = re.compile("[A-Za-z0-9_.:-]{1,64}").fullmatch
 
 
 class TelemetryMiddleware:
-    """Called by Falcon, in one thread. A request's ID is in its answer, and in all lines that are logged meanwhile."""
+    """Falcon middleware, for use by one thread. It adds the request ID to the response and to the request's logs."""
 
     def __init__(self, metrics: Metrics) -> None:
         self._metrics = metrics
@@ -47,7 +47,7 @@ class TelemetryMiddleware:
 
 
 def _random_ids() -> Iterator[str]:
-    """Yield IDs for requests. Serial numbers would show everybody how much is counted."""
+    """Yield random request IDs. Sequential IDs would reveal the traffic volume to every client."""
     while True:
-        # Many at once, because each call of the kernel lets another thread take Python's lock.
+        # Generate many IDs at once, because each system call releases the GIL to another thread.
         yield from secrets.token_bytes(4096).hex(" ", 16).split()

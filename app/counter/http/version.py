@@ -9,10 +9,10 @@ from counter import __version__
 
 
 def find_versions() -> dict[str, str]:
-    """Return the release, and the version of each part.
+    """Return the release number, and the version of each component.
 
-    The counter's own `version` is a hash of its files, which tells apart builds of the same release. A tag or an
-    environment variable would not do, because it could belong to another image.
+    The counter's own `version` is a hash of its files, which distinguishes builds of the same release. A tag or an
+    environment variable would be unreliable, because it could belong to another image.
     """
     return {
         "release": __version__,
@@ -25,7 +25,7 @@ def find_versions() -> dict[str, str]:
 
 
 def hash_of_files(folder: Path) -> str:
-    """Return a hash of the files in a folder. In the counter's image, the folder only has what the counter needs."""
+    """Return a hash of all files in a folder. In the counter image, the app folder has only the counter's code."""
     digest = hashlib.sha256()
     for path in sorted(folder.rglob("*.*")):
         if path.is_file() and path.suffix != ".pyc":

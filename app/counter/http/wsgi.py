@@ -1,8 +1,8 @@
-"""The WSGI interface (PEP 3333) by which the server calls the app.
+"""The WSGI interface (PEP 3333) between the server and the app.
 
-waitress has one, too, but it supports everything that a WSGI app may do, and so makes a seventh fewer answers (measured
-with 200 connections). This app only needs the variables in `environ_of`, and always returns its whole answer at once,
-with its length.
+waitress has its own WSGI layer, but that layer supports everything that a WSGI app may do, which reduces throughput by
+a seventh (measured with 200 connections). This app needs only the variables in `environ_of`, and always returns its
+whole response at once, with a Content-Length.
 """
 
 import sys
@@ -18,13 +18,13 @@ from waitress.utilities import build_http_date
 from counter.http.parser import Parser
 from counter.protocol.inbox import PendingIncrement
 
-# Further variables in the environment: when the request had arrived (by time.monotonic), the error if it could not be
-# parsed, and the Work that its answer waits for, if any.
+# Additional keys in the WSGI environment: the request's arrival time (time.monotonic), its parse error if any, and the
+# Work that its response waits for, if any.
 ARRIVED = "counter.arrived"
 PARSE_ERROR = "counter.parse_error"
 PENDING = "counter.pending"
 
-# What a handler adds to the request's line in the debug log.
+# The key for fields that a handler adds to the request's debug log line.
 LOG_FIELDS = "counter.log_fields"
 
 # See `Parser.misspelled_key_header`.
@@ -36,11 +36,12 @@ Work = Future[Any] | PendingIncrement  # both have `result` and `add_done_callba
 
 
 class App(NamedTuple):
-    """An application that answers a request in two steps, of which neither waits for anything.
+    """An application that handles a request in two non-blocking steps.
 
     Attributes:
-        begin_work: Begins the work that the answer must wait for, and returns it, or None if there is none.
-        answer: Makes the answer when the work is done.
+        begin_work: Starts the work that the response must wait for and returns it, or returns None if there is no such
+            work.
+        answer: Builds the response when the work is done.
     """
 
     begin_work: Callable[[Environ], Work | None]
@@ -48,7 +49,7 @@ class App(NamedTuple):
 
 
 def environ_of(request: Parser) -> Environ:
-    """Return the WSGI environment of a request that has arrived or was rejected."""
+    """Return the WSGI environment of a request that is complete, or that failed to parse."""
     return {f"HTTP_{name}": value for name, value in request.headers.items()} | {
         "REQUEST_METHOD": request.command,
         "PATH_INFO": request.path,
@@ -62,7 +63,7 @@ def environ_of(request: Parser) -> Environ:
 
 
 def call_app(application: WSGIApplication, environ: Environ, *, is_last: bool) -> bytes:
-    """Call the app, and return its answer as bytes. `is_last`: whether to ask the client to close its connection."""
+    """Call the app, and return its response as bytes. If `is_last`, the response has `Connection: close`."""
     response_start: list[Any] = []
 
     def start_response(*status_and_headers: Any) -> Any:  # noqa: ANN401 - the app does not use the result
@@ -81,7 +82,7 @@ def call_app(application: WSGIApplication, environ: Environ, *, is_last: bool) -
 
 @lru_cache
 def _usual_spelling(name: str) -> str:
-    """Return a header's name in its usual spelling. The app has few of them, so they are cached."""
+    """Return a header name in its usual capitalization. The app uses few headers, so the results are cached."""
     return "-".join(part.capitalize() for part in name.split("-"))
 
 

@@ -1,4 +1,4 @@
-"""The protocol that counts exactly. It knows nothing of HTTP.
+"""The protocol that counts each increment exactly once. It is independent of HTTP.
 
-`inbox` keeps the increments that wait, `counting` makes batches of them, and `commit` counts the batches in etcd.
+`inbox` queues the increments, `counting` groups them into batches, and `commit` counts the batches in etcd.
 """

@@ -1,4 +1,4 @@
-"""A client for the etcd cluster of one epoch, which accepts no answer of another cluster."""
+"""A client for the etcd cluster of one epoch, which rejects responses from any other cluster."""
 
 from collections.abc import Iterable
 from typing import TypeVar
@@ -13,17 +13,18 @@ _Response = TypeVar("_Response", RangeResponse, TxnResponse)
 
 
 class ReceiptLostError(Exception):
-    """This replica's receipt no longer exists. To go on counting, the replica needs another one."""
+    """This replica's receipt no longer exists. The replica needs a new receipt to continue counting."""
 
 
 class Cluster:
-    """The etcd cluster of one epoch. Each restore begins another cluster, without the receipts of the previous one.
+    """The etcd cluster of one epoch. Each restore creates a new cluster, without the previous cluster's receipts.
 
-    All methods raise what the client's do. If another cluster answers, `transact` and `read` raise ReceiptLostError.
+    All methods raise the same errors as EtcdClient. `transact` and `read` also raise ReceiptLostError if the response
+    comes from another cluster.
     """
 
     def __init__(self, etcd: EtcdClient, cluster_id: int) -> None:
-        """`cluster_id` is etcd's own ID of the cluster."""
+        """`cluster_id` is the cluster ID from etcd's response headers."""
         self._etcd = etcd
         self.number = cluster_id
 
@@ -34,7 +35,7 @@ class Cluster:
         return self._check_cluster(self._etcd.read(request))
 
     def watch(self, start: int) -> Iterable[Revision]:
-        """Yield the revisions from `start` on that changed keys of the counters. Also raises CompactedError."""
+        """Yield the revisions from `start` on that changed the counter's etcd keys. Also raises CompactedError."""
         return self._etcd.watch(start, self.number, keys.WATCHED_RANGE)
 
     def _check_cluster(self, response: _Response) -> _Response:

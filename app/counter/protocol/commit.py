@@ -1,19 +1,20 @@
 """The transaction that counts batches. Each batch comes from one replica, its owner.
 
-An owner has one batch at a time: it makes the next one when it knows the outcome of the last. It also has a receipt,
-which is a key on a lease. If the owner dies or hangs, the lease ends, and its batch can't be counted any more.
+An owner has one batch in flight at a time, and builds the next batch only when it knows the outcome of the previous
+one. Each owner has a receipt, which is an etcd key with a lease. If the owner dies or hangs, the lease expires, and its
+batch can no longer be counted. The transaction is:
 
-    IF the totals and the owners' receipts still have the revisions that are known, and no key has a result,
-    THEN write all of them.
+    IF the totals and the owners' receipts still have the expected revisions, and no idempotency key has a result,
+    THEN write the new totals, receipts and results.
 
-If the condition does not hold, another request reads them, and they show what became of each batch (`_outcome_of`).
+If the condition fails, a second request reads the compared keys, which show the outcome of each batch (`_outcome_of`).
 
-A receipt changes when, and only when, a batch of its owner is counted. So each batch is counted once, whoever sends it,
-and however often, as long as the batch itself stays the same. The receipt's value has the totals before the batch, from
-which the owner knows the values of all its increments.
+A receipt changes when, and only when, one of its owner's batches is counted. So an unchanged batch is counted only
+once, no matter which replica sends it or how often. The receipt's value holds the totals before the batch, from which
+the owner computes the values of all its increments.
 
-An increment may skip numbers to get above its `above`, and raises nothing if it would exceed its limit. The committer
-and the batch's owner both call `apply_increments` with the same totals, so they agree on all values.
+An increment may skip numbers because of its `above`, and leaves the total unchanged if it would exceed its `limit`. The
+committer and the batch's owner both call `apply_increments` with the same totals, so they agree on all values.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -28,11 +29,11 @@ from counter.protocol.epoch_state import EpochState, Total, total_in
 from etcd import keys
 from etcd.operations import get, put, unchanged
 
-# The most operations that one batch takes. All members and replicas accept these, also those of earlier releases.
+# The maximum number of etcd operations for one batch. Members and replicas of all releases accept this many.
 MAX_OPERATIONS = 126
 
-# The most operations in a transaction that counts several batches. `member/command.py` makes members accept as many. A
-# member of an earlier release may refuse them, and then each batch gets a transaction of its own.
+# The maximum number of operations in a transaction with several batches. `member/command.py` configures members to
+# accept this many. If a member of an earlier release refuses the transaction, each batch is committed separately.
 MAX_TRANSACTION_OPERATIONS = 500
 
 
@@ -41,10 +42,10 @@ class Increment:
 
     Attributes:
         name: The counter's name.
-        by: By how much the counter is raised.
-        result_key: The key in etcd that gets the result, or None if the increment has no Idempotency-Key.
+        by: The amount to add to the counter.
+        result_key: The etcd key that stores the result, or None if the increment has no Idempotency-Key.
         limit: The largest total that the increment may lead to, or None if any total is allowed.
-        above: The total from which the increment counts, if the counter's own is smaller.
+        above: If the counter's total is smaller than this number, the increment counts from this number instead.
     """
 
     __slots__ = ("above", "by", "limit", "name", "result_key")
@@ -62,7 +63,7 @@ class Increment:
 class OverLimit(NamedTuple):
     """The outcome of an increment that is not counted, because it would exceed its limit."""
 
-    total: int  # of the counter at that time
+    total: int  # the counter's total when the increment was refused
 
 
 ValueOrOverLimit = int | OverLimit
@@ -75,7 +76,7 @@ class Batch:
     Attributes:
         receipt: The key of the owner's receipt.
         receipt_revision: The revision that last wrote the receipt, as far as the owner knows.
-        counted: How many numbers the owner has taken with this receipt before the batch.
+        counted: How many numbers the owner had issued with this receipt before this batch.
         increments: The increments. No two have the same `result_key`.
     """
 
@@ -86,17 +87,17 @@ class Batch:
 
     @cached_property
     def result_keys(self) -> Sequence[bytes]:
-        """The keys that get the results of the increments with an Idempotency-Key."""
+        """The etcd keys that store the results of the increments with an Idempotency-Key."""
         return [each.result_key for each in self.increments if each.result_key is not None]
 
     @cached_property
     def exclusive_keys(self) -> frozenset[bytes]:
-        """The keys that this batch writes, and no other batch in the same transaction may write."""
+        """The etcd keys that this batch writes, and that no other batch in the same transaction may write."""
         return frozenset((self.receipt.encode(), *self.result_keys))
 
     @cached_property
     def counter_names(self) -> frozenset[str]:
-        """The names of the counters that the batch raises."""
+        """The names of the counters that the batch increments."""
         return frozenset(each.name for each in self.increments)
 
 
@@ -106,8 +107,8 @@ class Counted:
 
     Attributes:
         revision: The revision that counted the batch, and wrote its receipt.
-        previous_totals: The totals of the batch's counters before it.
-        is_only_batch: Whether its transaction is known to have had no other batches.
+        previous_totals: The totals of the batch's counters before the batch was counted.
+        is_only_batch: Whether the transaction is known to have contained no other batch.
     """
 
     revision: int
@@ -117,11 +118,11 @@ class Counted:
 
 @dataclass(frozen=True)
 class Blocked:
-    """The batch was not counted, and never will be as it is.
+    """The batch was not counted, and can't be counted unless the blocking increments are removed.
 
     Attributes:
-        blocking_keys: The keys that prevent it, with their values. These are results that existed already, and totals
-            that a person has made invalid.
+        blocking_keys: The etcd keys that block the batch, with their values. Each is either a result that already
+            exists, or a total that was overwritten with an invalid value.
     """
 
     blocking_keys: Mapping[bytes, bytes]
@@ -129,16 +130,16 @@ class Blocked:
 
 @dataclass(frozen=True)
 class ReceiptGone:
-    """The receipt no longer exists. The batch can't be counted any more, and nothing shows whether it was before."""
+    """The receipt no longer exists. The batch can no longer be counted, but an earlier attempt may have counted it."""
 
 
 BatchOutcome = Counted | Blocked | ReceiptGone
 
 
 def commit(state: EpochState, batches: Sequence[Batch]) -> dict[str, BatchOutcome]:
-    """Count batches that fit into one transaction. Returns their outcomes, by the keys of their receipts.
+    """Count batches that fit into one transaction. Returns their outcomes, by receipt key.
 
-    Raises ReceiptLostError and EtcdUnavailableError if the outcomes are unknown, and EtcdRefusedError.
+    Raises ReceiptLostError or EtcdUnavailableError if the outcomes are unknown. Also raises EtcdRefusedError.
     """
     outcomes: dict[str, BatchOutcome] = {}
     while remaining := [batch for batch in batches if batch.receipt not in outcomes]:
@@ -152,12 +153,15 @@ def commit(state: EpochState, batches: Sequence[Batch]) -> dict[str, BatchOutcom
 
 
 def read_outcome(state: EpochState, batch: Batch) -> BatchOutcome | None:
-    """Return a batch's outcome without trying to count it, or None if it can be counted. Raises what `commit` does."""
+    """Read a batch's outcome without trying to count it, or return None if the batch can still be counted.
+
+    Raises the same errors as `commit`.
+    """
     return _Transaction(state, [batch]).read_outcomes().get(batch.receipt)
 
 
 class _Transaction:
-    """One attempt to count batches, beginning with the totals that the replica knows."""
+    """One attempt to count batches, based on the totals that the replica currently knows."""
 
     def __init__(self, state: EpochState, batches: Sequence[Batch]) -> None:
         self._state, self._batches = state, batches
@@ -173,7 +177,8 @@ class _Transaction:
             self._receipts.append(
                 _put_receipt(batch, previous, batch.counted + numbers_taken(batch.increments, values))
             )
-        # A new counter whose increments all exceed their limits still has the total 0, and gets no key.
+        # Don't create an etcd key for a new counter whose total is still 0 because all increments exceeded their
+        # limits.
         self._new_totals = {name: total for name, total in totals.items() if total}
 
     def request(self) -> TxnRequest:
@@ -187,15 +192,15 @@ class _Transaction:
         )
 
     def _known_revisions(self) -> dict[bytes, int]:
-        """Return the revision that each key must still have. With 0, the key must not exist."""
+        """Return the revision that each etcd key must still have. Revision 0 means that the key must not exist."""
         receipt_revisions = {batch.receipt.encode(): batch.receipt_revision for batch in self._batches}
-        # Also those of increments over their limits, because a repeat has to get the result that it may have already.
+        # Include increments that exceed their limits, because a retry must get its stored result if there is one.
         absent_results = {key: 0 for batch in self._batches for key in batch.result_keys}
         total_revisions = {keys.total_key(name): total.mod_revision for name, total in self._known_totals.items()}
         return receipt_revisions | absent_results | total_revisions
 
     def apply_success(self, revision: int) -> dict[str, BatchOutcome]:
-        """Note what was written at this revision, and return the outcomes of all batches."""
+        """Update the state with what was written at this revision, and return the outcomes of all batches."""
         totals = {
             name: Total(total, self._known_totals[name].first_seen or revision, revision, revision)
             for name, total in self._new_totals.items()
@@ -205,11 +210,11 @@ class _Transaction:
         return {receipt: Counted(revision, each, is_only_batch) for receipt, each in self._previous_totals.items()}
 
     def read_outcomes(self) -> dict[str, BatchOutcome]:
-        """Read and note the compared keys, and return the outcomes that they show.
+        """Read the compared keys, update the state with them, and return the batch outcomes that they show.
 
-        Batches without an outcome can be counted as they are. If they failed, that was only because of others.
+        A batch without an outcome can be retried unchanged, because only other batches made its transaction fail.
         """
-        # Few transactions fail. If each of them listed these reads for that case, it would be half as large again.
+        # Use a separate request, because few transactions fail, and a failure branch would make each one 50 % larger.
         response = self._state.cluster.transact(TxnRequest(success=[get(key) for key in self._known_revisions()]))
         pairs = {pair.key: pair for part in response.responses for pair in part.response_range.kvs}
         totals = {name: total_in(pairs.get(keys.total_key(name))) for name in self._known_totals}
@@ -219,7 +224,7 @@ class _Transaction:
 
 
 def _outcome_of(batch: Batch, pairs: Mapping[bytes, KeyValue]) -> BatchOutcome | None:
-    """Return the outcome that etcd's present keys show, or None if the batch can still be counted."""
+    """Return the outcome that etcd's current keys show, or None if the batch can still be counted."""
     receipt = pairs.get(batch.receipt.encode())
     if receipt is None:
         return ReceiptGone()
@@ -231,7 +236,7 @@ def _outcome_of(batch: Batch, pairs: Mapping[bytes, KeyValue]) -> BatchOutcome |
 
 
 def apply_increments(increments: Iterable[Increment], totals: dict[str, int]) -> list[ValueOrOverLimit]:
-    """Apply increments to `totals`, one after the other. Returns the value of each, or OverLimit."""
+    """Apply increments to `totals` in order. Returns each increment's value, or OverLimit."""
     values: list[ValueOrOverLimit] = []
     for increment in increments:
         total = totals[increment.name]
@@ -245,7 +250,7 @@ def apply_increments(increments: Iterable[Increment], totals: dict[str, int]) ->
 
 
 def results_of(increments: Sequence[Increment], values: Sequence[ValueOrOverLimit]) -> dict[bytes, bytes]:
-    """Return the results to store, by their keys. An increment over its limit gets none, so it can be counted later."""
+    """Return the results to store, by etcd key. An increment over its limit stores none, so a retry can still count."""
     return {
         each.result_key: keys.encode_result(value, each.by)
         for each, value in zip(increments, values, strict=True)
@@ -254,7 +259,7 @@ def results_of(increments: Sequence[Increment], values: Sequence[ValueOrOverLimi
 
 
 def numbers_taken(increments: Sequence[Increment], values: Sequence[ValueOrOverLimit]) -> int:
-    """Return how many numbers the increments have got. Skipped numbers are left out, or they would look like load."""
+    """Return how many numbers the increments received. Skipped numbers are excluded, or they would look like load."""
     return sum(each.by for each, value in zip(increments, values, strict=True) if isinstance(value, int))
 
 
@@ -264,7 +269,7 @@ def _put_receipt(batch: Batch, previous_totals: Mapping[str, int], counted: int)
 
 
 def _is_blocking(pair: KeyValue) -> bool:
-    """Return whether this key keeps batches from being counted, because it has a result or an invalid total."""
+    """Return whether this etcd key blocks batches, because it holds a result or an invalid total."""
     if pair.key.startswith(keys.TOTAL_PREFIX):
         return total_in(pair) is None
     return bool(pair.key.startswith(keys.RESULT_PREFIX))

@@ -1,11 +1,11 @@
-"""The loop with which a replica counts exactly, whatever fails. `docs/internals.md` explains why it is correct.
+"""The loop that counts each increment exactly once, despite failures. `docs/internals.md` explains why it is correct.
 
-Each counter is one key in etcd: its total. A replica counts all increments that wait as one batch, and an increment's
-value is the total after it. The replica has a receipt, a key on a lease, which each of its batches changes. As long as
-the receipt exists, it shows whether a batch was counted. So the replica sends the same batch again and again, until
-etcd or the committer returns the outcome.
+Each counter is one etcd key, which holds its total. A replica counts all waiting increments as one batch, and an
+increment's value is the total after that increment. Each batch also updates the replica's receipt, an etcd key with a
+lease. As long as the receipt exists, it shows whether a batch was counted. So the replica can safely retry the same
+batch until etcd or the committer returns the outcome.
 
-`tests/app/counter/protocol/test_counting_model.py` runs this code in many orders of events.
+`tests/app/counter/protocol/test_counting_model.py` runs this code in many random interleavings.
 """
 
 import logging
@@ -39,8 +39,8 @@ from etcd.errors import EtcdError, EtcdRefusedError
 
 _log = logging.getLogger(__name__)
 
-# After a blocked batch, more are likely. So the keys of this many further batches are read before they are sent. A
-# blocked batch fails its whole transaction, and so delays the clients of all replicas by more than a read does.
+# After a blocked batch, more are likely. So the replica checks this many further batches with a read before it sends
+# them. A blocked batch fails its whole transaction, which delays the clients of all replicas more than a read does.
 _CHECKED_BATCHES = 10
 
 # Sends a batch to the committer, and returns its outcome. Returns None if the batch was not sent, so that this replica
@@ -49,7 +49,7 @@ SendBatch = Callable[[Batch], BatchOutcome | None]
 
 
 class CountingLoop:
-    """Gets a receipt and counts with it until it is lost, again and again.
+    """Gets a receipt and counts with it. When the receipt is lost, the loop gets a new one.
 
     For use by one thread; others may read `receipt`.
 
@@ -61,13 +61,13 @@ class CountingLoop:
     def __init__(
         self, joiner: EpochJoiner, inbox: Inbox, send: SendBatch, wait_to_retry: Callable[[], None], metrics: Metrics
     ) -> None:
-        """`wait_to_retry` is called before each retry. It may raise an exception to end the work."""
+        """`wait_to_retry` is called before each retry. It may raise an exception to stop the retries."""
         self._joiner = joiner
         self._inbox = inbox
         self._send = send
         self._wait_to_retry = wait_to_retry
         self._metrics = metrics
-        self._commits_directly = False  # as no other replica counts, sending batches to one would only take time
+        self._commits_directly = False  # skip the committer, which only adds latency while no other replica counts
         self._batches_to_check = 0
         self.pacer = Pacer(inbox)
         self.receipt: OwnReceipt | None = None
@@ -88,19 +88,19 @@ class CountingLoop:
             self.receipt = None
 
     def _count(self, receipt: OwnReceipt) -> None:
-        """Count what waits now: this replica's increments, and other replicas' batches."""
+        """Count everything in the inbox: this replica's increments, and other replicas' batches."""
         increments = [] if self._inbox.has_displaced_batches else self._inbox.take_increments()
         if increments and self._batches_to_check:
             increments = self._check_batch(increments, receipt)
         if not increments:
             self._commit_with_peers(None)
-        # What remains of a blocked batch is counted without new increments. Otherwise, a client that repeats old keys
-        # would block each batch again.
+        # Count the rest of a blocked batch without adding new increments. Otherwise, a client that keeps retrying old
+        # idempotency keys would block every attempt.
         while increments:
             increments = self._count_batch(increments, receipt)
 
     def _check_batch(self, increments: list[PendingIncrement], receipt: OwnReceipt) -> list[PendingIncrement]:
-        """Settle the increments that would block a batch, and return the others. This only saves time."""
+        """Settle the increments that would block a batch, and return the others. This is only an optimization."""
         self._batches_to_check -= 1
         try:
             outcome = read_outcome(self._joiner.epoch_state, _batch_of(increments, receipt))
@@ -109,7 +109,7 @@ class CountingLoop:
         return self._settle_blocking(increments, outcome, receipt) if isinstance(outcome, Blocked) else increments
 
     def _count_batch(self, increments: list[PendingIncrement], receipt: OwnReceipt) -> list[PendingIncrement]:
-        """Count increments as one batch. Returns those that were not counted only because others blocked the batch."""
+        """Count increments as one batch. If the batch is blocked, return the increments that still need counting."""
         try:
             outcome = self._resolve_batch(_batch_of(increments, receipt))
         except ReceiptLostError:
@@ -131,7 +131,7 @@ class CountingLoop:
                 raise ReceiptLostError
 
     def _settle_counted(self, increments: Sequence[PendingIncrement], outcome: Counted, receipt: OwnReceipt) -> None:
-        """Note the new totals, and only then give each increment its value."""
+        """Store the new totals in the state first, and only then give each increment its value."""
         revision = outcome.revision
         self._commits_directly = outcome.is_only_batch and revision == receipt.revision + 1
         self._metrics.batches.observe(len(increments))
@@ -139,8 +139,8 @@ class CountingLoop:
         values = apply_increments(increments, totals)
         receipt.revision = revision
         receipt.counted += numbers_taken(increments, values)
-        # Other batches in the same transaction may have raised the totals further. The earlier revision makes the next
-        # commit fail, and read the totals.
+        # Other batches in the same transaction may have raised the totals further. In that case, store an outdated
+        # revision on purpose, so that the next commit fails its comparison and rereads the totals.
         mod_revision = revision if outcome.is_only_batch else revision - 1
         new_totals = {name: Total(total, revision, revision, mod_revision) for name, total in totals.items() if total}
         self._joiner.epoch_state.update(new_totals, results_of(increments, values), revision)
@@ -148,11 +148,11 @@ class CountingLoop:
             increment.settle(value)
 
     def _resolve_batch(self, batch: Batch) -> BatchOutcome:
-        """Send a batch until its outcome is known. The batch must not change meanwhile.
+        """Retry a batch until its outcome is known. The batch must not change between attempts.
 
-        ReceiptGone is only returned for the first attempt, so the batch was not counted then.
+        Returns ReceiptGone only after the first attempt, so that outcome means that the batch was not counted.
 
-        Raises ReceiptLostError if the outcome can't be found out any more, and EtcdRefusedError if etcd refuses the
+        Raises ReceiptLostError if the outcome can no longer be determined, and EtcdRefusedError if etcd refuses the
         batch.
         """
         try:
@@ -163,14 +163,17 @@ class CountingLoop:
             return self._resolve_doubt(batch)
 
     def _send_or_commit(self, batch: Batch) -> BatchOutcome:
-        """Make the first attempt to count a batch: at the committer if that is another replica, or else here."""
+        """Make the first attempt to count a batch: send it to the committer, or else commit it directly."""
         if self._commits_directly or (outcome := self._send(batch)) is None:
             return self._commit(batch)
         self.pacer.count_clients(len(batch.increments))
         return outcome
 
     def _resolve_doubt(self, batch: Batch) -> BatchOutcome:
-        """Commit a batch again until its outcome is known. Even after a refusal, an earlier attempt may count."""
+        """Retry the commit until the batch's outcome is known.
+
+        A refused retry is not a final outcome, because an earlier attempt may still be counted.
+        """
         self._metrics.doubts.inc()
         outcome = None
         while outcome is None:
@@ -186,9 +189,9 @@ class CountingLoop:
         return self._commit_with_peers(own_batch)[own_batch.receipt]
 
     def _commit_with_peers(self, own_batch: Batch | None) -> dict[str, BatchOutcome]:
-        """Commit other replicas' batches, together with `own_batch` if there is one. Raises what `commit` raises."""
+        """Commit other replicas' batches, together with `own_batch` if given. Raises the same errors as `commit`."""
         peer_batches = self._inbox.take_peer_batches(own_batch)
-        # The own batch comes last. So if etcd refuses one of them, the own batch was not counted.
+        # Put this replica's batch last, so that it is known not to be counted if etcd refuses any of the batches.
         batches = [*(each.batch for each in peer_batches), *([own_batch] if own_batch else [])]
         try:
             outcomes = self._commit_together_or_alone(batches)
@@ -218,7 +221,7 @@ class CountingLoop:
     def _settle_blocking(
         self, increments: Sequence[PendingIncrement], outcome: Blocked, receipt: OwnReceipt
     ) -> list[PendingIncrement]:
-        """Settle the increments that kept their batch from being counted, and return the others."""
+        """Settle the increments that blocked their batch, and return the others."""
         self._batches_to_check = _CHECKED_BATCHES
         results = {
             each: outcome.blocking_keys[each.result_key]
@@ -243,9 +246,10 @@ class CountingLoop:
         return remaining
 
     def _totals_since(self, results: Mapping[PendingIncrement, bytes], receipt: OwnReceipt) -> dict[str, int | None]:
-        """Return totals of these increments' counters that are no older than their results. None is an invalid one.
+        """Return each increment's counter total, at least as recent as the increment's result. Invalid totals are None.
 
-        Usually, the known totals show that already. If one is below a result, it may only lag, so it is read.
+        The cached totals are usually recent enough. A cached total that is below a result may be stale, so it is read
+        from etcd.
         """
         state = self._joiner.epoch_state
         totals: dict[str, int | None] = {each.name: state.total_of(each.name).value for each in results}
@@ -256,10 +260,10 @@ class CountingLoop:
         return totals | {name: current[total_query(name)].get(name, 0) for name in doubtful}
 
     def _mark_in_doubt(self, increments: Sequence[PendingIncrement]) -> None:
-        """Mark increments of which nobody can find out any more whether they were counted.
+        """Mark increments as in doubt, because it can no longer be determined whether they were counted.
 
-        Those with a key are sent again. This is safe, because a key is counted only once, and it is necessary, because
-        clients may repeat them, too.
+        Increments with an idempotency key are queued again. This is safe, because a key is counted only once. It is
+        also necessary, because their clients may retry them, too.
         """
         for increment in increments:
             increment.is_in_doubt = True
@@ -273,9 +277,9 @@ def _batch_of(increments: Sequence[PendingIncrement], receipt: OwnReceipt) -> Ba
 
 
 def outcome_from_result(result: bytes, by: int, total: int | None) -> IncrementOutcome:
-    """Return the outcome of an increment whose key already has a result.
+    """Return the outcome of an increment whose idempotency key already has a result.
 
-    `by` is by how much the increment raises, and `total` its counter's total, or None if that is invalid.
+    `by` is the amount that the increment adds. `total` is the counter's total, or None if the total is invalid.
     """
     if result == keys.UNKNOWN_RESULT:
         return IncrementFailure.VALUE_LOST

@@ -1,4 +1,4 @@
-"""The steps with which a replica joins an epoch: merge what it knows, read all totals, and get a receipt."""
+"""The steps with which a replica joins an epoch: merge the values that it knows, read all totals, and get a receipt."""
 
 import uuid
 from collections.abc import Iterable
@@ -28,7 +28,7 @@ class OwnReceipt:
 
     Attributes:
         revision: The revision that last wrote the receipt.
-        counted: How many numbers this replica has taken with the receipt, of all counters.
+        counted: How many numbers this replica has issued with the receipt, across all counters.
     """
 
     key: str
@@ -38,11 +38,11 @@ class OwnReceipt:
 
 
 class EpochJoiner:
-    """Gets a replica into each new epoch. For use by one thread.
+    """Moves a replica into each new epoch. For use by one thread.
 
     Attributes:
-        epoch_state: What this replica knows of the epoch that it is in.
-        recovery: This replica's part in the newest recovery that it has found, or None if it has found none.
+        epoch_state: What this replica knows of its current epoch.
+        recovery: This replica's part in the latest recovery that it has seen, or None if it has seen none.
     """
 
     def __init__(self, etcd: EtcdClient, owner: str) -> None:
@@ -53,7 +53,7 @@ class EpochJoiner:
         self.recovery: Recovery | None = None
 
     def step(self, keys_in_doubt: Iterable[bytes]) -> OwnReceipt | None:
-        """Take the next step into the epoch. Returns a new receipt, or None if more steps are needed.
+        """Take the next step to join the epoch. Returns a new receipt, or None if more steps are needed.
 
         `keys_in_doubt` are the result keys of increments that may or may not have been counted.
 
@@ -88,9 +88,9 @@ class EpochJoiner:
 
     def _create_receipt(self) -> OwnReceipt:
         key = receipt_key(self._owner, uuid.uuid4().hex)
-        # This comes first, because a full etcd may refuse leases for hours, and `own_receipts` must stay small.
+        # Get the lease first. A full etcd may refuse leases for hours, and those attempts must not grow `own_receipts`.
         lease = self._etcd.grant_lease(LEASE_TTL)
         self.epoch_state.own_receipts.add(key)
-        # This need not compare `epoch`, because a complete count stays complete as long as the cluster exists.
+        # No need to compare the `epoch` key, because a cluster never returns to recovery once its count is complete.
         response = self.epoch_state.cluster.transact(TxnRequest(success=[put(key.encode(), b"", lease)]))
         return OwnReceipt(key, lease, int(response.header.revision))

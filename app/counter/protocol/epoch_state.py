@@ -1,8 +1,8 @@
-"""A replica's knowledge of an epoch: all totals and receipts, and the newest results of keys.
+"""A replica's knowledge of an epoch: all totals and receipts, and the newest results of idempotency keys.
 
-It comes from the watch, and from the answers of etcd and of other replicas. With it, a replica can commit without
-reading first. If etcd loses the count, it is recovered from here, because some replica knows each value that a client
-received.
+The state is fed by the watch, and by responses from etcd and other replicas. It lets a replica commit without reading
+first. If etcd loses the count, the replicas recover it from their states, because every value that a client received is
+known to at least one replica.
 """
 
 import threading
@@ -20,21 +20,21 @@ from etcd import keys
 from etcd.watch import Revision
 from service.epochs import Epoch
 
-# The most results that are kept, which takes 10 MB. If etcd loses all its data, only those are needed that the restored
-# data lack. Mostly, these are the results of less than a second.
+# The maximum number of results in memory, which take 10 MB. If etcd loses all its data, only the results that the
+# restored data lack are needed. Usually, those cover less than a second.
 MAX_RESULTS = 50_000
 
 
 class Total(NamedTuple):
     """The largest total that a counter has had since its key was created. All fields are 0 if there is no key.
 
-    It never goes down, even if a person writes a smaller total into etcd, or etcd's data are damaged.
+    The value never decreases, even if an operator writes a smaller total into etcd, or etcd's data are damaged.
 
     Attributes:
         value: The total itself.
-        first_seen: The first revision that is known to have the key.
-        last_seen: The newest revision that is known to have the key.
-        mod_revision: The revision that last wrote the key. If it is still the same, nobody has counted since.
+        first_seen: The first revision at which the key is known to exist.
+        last_seen: The newest revision at which the key is known to exist.
+        mod_revision: The revision that last wrote the key. If etcd still has this revision, the total is unchanged.
     """
 
     value: int = 0
@@ -44,7 +44,7 @@ class Total(NamedTuple):
 
 
 class Receipt(NamedTuple):
-    """A replica's receipt: the revision that created it, and how many numbers its owner has taken with it."""
+    """A replica's receipt: the revision that created it, and how many numbers its owner has issued with it."""
 
     create_revision: int
     counted: int
@@ -52,16 +52,16 @@ class Receipt(NamedTuple):
 
 @dataclass
 class EpochState:
-    """What a replica knows of one epoch. Safe for use by many threads.
+    """A replica's knowledge of one epoch. Safe for use by many threads.
 
     Attributes:
         watched_revision: The newest revision that the watch has delivered.
         results_since: All results that were written after this revision, up to `watched_revision`, are in `results`.
         totals: The counters' totals, by name.
-        results: The results, by key, each with the revision that wrote it. The oldest come first. In a plain dict, it
-            takes longer to find the oldest one, the more were deleted before it.
-        receipts: All replicas' present receipts, by key.
-        invalid_totals: The counters whose totals a person has made invalid. They can't be raised.
+        results: The results by etcd key, oldest first, each with the revision that wrote it. This is an OrderedDict
+            because finding the first entry of a plain dict gets slower with each deletion.
+        receipts: The current receipts of all replicas, by etcd key.
+        invalid_totals: The counters whose totals were overwritten with invalid values. They can't be incremented.
         lowered_totals: The counters for which etcd may have a smaller total than `totals` has.
         own_receipts: The keys of the receipts that this replica has had, or has requested.
         is_closed: Whether the epoch is over.
@@ -93,10 +93,10 @@ class EpochState:
         return min(current_receipts, key=lambda item: item[1].create_revision, default=("", None))[0]
 
     def update(self, totals: Mapping[str, Total | None], results: Mapping[bytes, bytes], revision: int) -> None:
-        """Add what an answer says about `revision`, unless the watch has delivered that revision already.
+        """Add the totals and results from a response, unless the watch has already delivered its `revision`.
 
-        Call this before a client receives any of it. Raises ReceiptLostError if the epoch is over. Then no client may
-        receive it.
+        Call this before returning any of these values to a client. Raises ReceiptLostError if the epoch is over, in
+        which case the values must not be returned.
         """
         with self._lock:
             if self.is_closed:
@@ -111,11 +111,11 @@ class EpochState:
                     self._update_result(key, result, revision)
 
     def reset(self, revision: int, pairs: Iterable[KeyValue]) -> None:
-        """Replace all that is not newer than `revision` with its `pairs`: all totals and receipts that exist there."""
+        """Replace the state with `pairs`, which are all totals and receipts at `revision`, but keep newer entries."""
         with self._lock:
             self.watched_revision = self.results_since = revision
             previous_totals = self.totals
-            # Clients may have received newer values, which no other replica may know.
+            # Keep newer entries, because clients may have received these values, and no other replica may know them.
             self.totals = {name: known for name, known in previous_totals.items() if known.last_seen > revision}
             self.results = OrderedDict((key, known) for key, known in self.results.items() if known[1] > revision)
             self.receipts.clear()
@@ -125,7 +125,7 @@ class EpochState:
             self.keep_larger_totals(previous_totals)
 
     def keep_larger_totals(self, previous_totals: Mapping[str, Total]) -> None:
-        """Keep each previous total that is larger than the present one, if the counter still has the same key."""
+        """Keep each previous total that is larger than the current one, unless its etcd key was recreated since."""
         for name, previous in previous_totals.items():
             current = self.total_of(name)
             if previous.value > current.value and 0 < current.first_seen <= previous.last_seen:
@@ -155,14 +155,14 @@ class EpochState:
         return True
 
     def close(self) -> None:
-        """End the epoch: nothing is added any more, and `update` raises ReceiptLostError."""
+        """End the epoch. From now on, the state does not change, and `update` raises ReceiptLostError."""
         with self._lock:
             self.is_closed = True
 
     def _apply_put(self, pair: KeyValue) -> None:
-        """Apply a key's new value. Ignore what a person has written by mistake, but note invalid totals."""
+        """Apply a key's new value. Ignore malformed manual writes, but remember which totals are invalid."""
         key, revision = pair.key, int(pair.mod_revision)
-        if key.startswith(keys.RESULT_PREFIX):  # as most keys
+        if key.startswith(keys.RESULT_PREFIX):  # the most common kind of key
             self._update_result(key, pair.value, revision)
         elif key.startswith(keys.TOTAL_PREFIX):
             name, total = keys.counter_name(key), total_in(pair)
@@ -178,11 +178,11 @@ class EpochState:
     def _update_total(self, name: str, new: Total) -> None:
         known = self.total_of(name)
         if new.last_seen < known.first_seen:
-            return  # it is older than all that is known, and its key may have been deleted since
+            return  # `new` predates the known total, and its key may have been deleted since
         is_same_key = new.first_seen <= known.last_seen
         if is_same_key and (new.value < known.value or new.mod_revision < known.mod_revision):
             self.totals[name] = Total(*map(max, known, new))._replace(first_seen=min(known.first_seen, new.first_seen))
-            # Answers and the watch overtake each other, so the smaller total may have arrived first.
+            # Responses and watch events can arrive out of order, so compare revisions to see if the total was lowered.
             earlier, later = sorted((known, new), key=lambda total: total.mod_revision)
             if later.value < earlier.value and later.mod_revision > earlier.mod_revision:
                 self.lowered_totals.add(name)
@@ -190,7 +190,7 @@ class EpochState:
             self.totals[name] = new
 
     def _update_result(self, key: bytes, result: bytes, revision: int) -> None:
-        known = self.results.pop(key, (result, 0))  # and added again below, as the newest
+        known = self.results.pop(key, (result, 0))  # reinserted below, which moves it to the end
         self.results[key] = known if known[1] > revision else (result, revision)
 
     def _apply_delete(self, key: bytes, revision: int) -> None:
@@ -211,7 +211,7 @@ _NO_TOTAL = Total()
 
 
 def total_in(pair: KeyValue | None) -> Total | None:
-    """Return the total in a counter's key, or None if it is invalid. All fields are 0 if there is no key."""
+    """Parse the total from a counter's etcd key, or return None if it is invalid. A missing key gives all zeros."""
     if pair is None:
         return _NO_TOTAL
     total, revision = keys.parse_total(pair.value), int(pair.mod_revision)

@@ -1,11 +1,11 @@
-"""Deletes the old results of Idempotency-Keys.
+"""Deletes expired Idempotency-Key results.
 
 The results have no leases, because a lease would double the memory that each result takes in a member. Instead, one
-replica goes through all results again and again, a slice at a time, and deletes the old ones. It knows a result's age
-from its revision, because the key `ages` says which revision was the newest at which time. This key is in etcd, so
-another replica can continue the work, also after a restore.
+replica continuously scans all results, a slice at a time, and deletes the old ones. The replica derives a result's age
+from its revision, using the etcd key `ages`, which maps times to revisions. Because that map is in etcd, another
+replica can continue the work, even after a restore.
 
-A node's clock may be wrong by days, so each pass makes the results older by a bounded time only.
+A node's clock may be wrong by days, so each pass ages the results by at most MAX_AGING.
 """
 
 import time
@@ -22,14 +22,15 @@ from etcd.operations import delete, put, unchanged
 # Seconds that one pass through all results takes.
 PASS_DURATION = 600.0
 
-# The most seconds by which one pass makes the results older. A wrong clock deletes them only so much too early.
+# One pass ages the results by at most this many seconds, which limits how early a wrong clock can delete them.
 MAX_AGING = int(2 * PASS_DURATION)
 
-# About the most pairs in the key `ages`, however long the retention is. Each pass writes the whole key, and members
-# keep thousands of writes in memory. With a retention of more than a day, results are deleted up to 1/150 of it late.
+# The approximate maximum number of pairs in the `ages` key, for any retention. The key must stay small, because each
+# pass rewrites it, and members keep thousands of writes in memory. As a result, a retention of more than a day can be
+# exceeded by up to 1/150.
 _MAX_AGES = 150
 
-# The keys at which the slices begin, and the end of the last one. etcd has room for two million results. Then each of
+# The start key of each slice, followed by the end of the last slice. At etcd's capacity of two million results, each of
 # the 1024 slices has two thousand, which etcd reads in milliseconds.
 _BOUNDS = [
     *(keys.RESULT_PREFIX + bytes([first, second]) for first in range(256) for second in range(0, 256, 64)),
@@ -38,14 +39,14 @@ _BOUNDS = [
 
 
 def delete_old_results(cluster: Cluster, retention: float, wait: Callable[[float], bool]) -> None:
-    """Go through all results once, and delete those that are older than `retention` seconds.
+    """Scan all results once, and delete those that are older than `retention` seconds.
 
     `wait` is called after each slice, with the seconds to wait, and returns whether to stop.
 
     Raises ReceiptLostError and EtcdError.
     """
     ages = cluster.read(RangeRequest(key=keys.AGES))
-    # Pairs of a time, in seconds since 1970, and the newest revision at that time. The oldest come first.
+    # Pairs of a Unix time and the newest revision at that time, oldest first.
     _, *numbers = keys.parse_numbers(keys.AGES, ages.kvs[0].value) if ages.kvs else [0]
     now = int(time.time())
     dated_revisions = [
@@ -63,8 +64,8 @@ def delete_old_results(cluster: Cluster, retention: float, wait: Callable[[float
             cluster.transact(TxnRequest(compare=compare, success=[delete(pair.key) for pair in chunk]))
         if wait(PASS_DURATION / (len(_BOUNDS) - 1)):
             return
-    # Of the pairs that are older than the retention, only the latest is still needed. The value begins with 0, because
-    # earlier releases read another number first.
+    # Of the pairs that are older than the retention, only the latest is still needed. The stored value starts with a
+    # dummy 0, because earlier releases expect one number before the pairs.
     needed_revisions = dated_revisions[max(len(old_revisions) - 1, 0) :]
     if len(needed_revisions) > _MAX_AGES:
         needed_revisions = _thinned(needed_revisions, retention / _MAX_AGES)
@@ -74,7 +75,7 @@ def delete_old_results(cluster: Cluster, retention: float, wait: Callable[[float
 
 
 def _thinned(dated_revisions: list[tuple[int, int]], min_interval: float) -> list[tuple[int, int]]:
-    """Return the first and the last pair, and those between that are `min_interval` seconds after the one before."""
+    """Drop each pair that is less than `min_interval` seconds after the previous kept pair, but keep the last pair."""
     kept: list[tuple[int, int]] = []
     for timestamp, revision in dated_revisions[:-1]:
         if not kept or timestamp - kept[-1][0] >= min_interval:
@@ -83,10 +84,10 @@ def _thinned(dated_revisions: list[tuple[int, int]], min_interval: float) -> lis
 
 
 def _without_jump(dated_revisions: list[tuple[int, int]], now: int) -> list[tuple[int, int]]:
-    """Return the pairs with all times shifted alike, so that the last one is 0 to MAX_AGING seconds before `now`."""
+    """Undo a clock jump: shift all times equally, so that the last one is 0 to MAX_AGING seconds before `now`."""
     if not dated_revisions:
         return []
     elapsed = now - dated_revisions[-1][0]
     jump = elapsed - min(max(elapsed, 0), MAX_AGING)
-    # A clock that is back at 1970 would make some times negative.
+    # Clamp at 0, because a clock that was reset to 1970 would make some times negative.
     return [(max(timestamp + jump, 0), revision) for timestamp, revision in dated_revisions]

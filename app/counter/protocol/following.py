@@ -1,4 +1,4 @@
-"""Keeps a replica's EpochState up to date: it reads all totals and receipts, and then watches all changes."""
+"""Keeps a replica's EpochState up to date by reading all totals and receipts, and then watching for changes."""
 
 import threading
 import time
@@ -16,7 +16,7 @@ from etcd.operations import prefix_request
 # Keys per read. With 1,000 per read, reading 300,000 keys takes six times as long.
 _PAGE_SIZE = 10_000
 
-# Seconds before another attempt.
+# Seconds to wait before restarting the watch.
 _BACKOFF = 0.2
 
 
@@ -36,7 +36,7 @@ def follow_in_background(state: EpochState) -> None:
 
 
 def follow(state: EpochState) -> None:
-    """Apply all changes to a state until it is closed. If etcd no longer has some of them, read everything again."""
+    """Apply all changes to a state until it is closed. If etcd has compacted some changes, read everything again."""
     while not state.is_closed:
         with suppress(EtcdError, ReceiptLostError):
             try:

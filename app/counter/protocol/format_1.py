@@ -8,12 +8,12 @@
 | `epoch`       | see `service/epochs.py`                                                   |
 | `count-epoch` | the count epoch, and up to where the last restore had recovered the count |
 
-Replicas of the old release may still be counting. To stop them, `epoch` is first set to the state STOPPING. Within a
-second they have stopped. The shards must stay until then: a replica that got no answer for a batch and finds its shard
-gone reports the batch as not counted.
+Replicas of the old release may still be counting. To stop them, the migration first sets `epoch` to the state STOPPING,
+and they stop within a second. The shards must not be deleted before then. Otherwise, an old replica that got no
+response for a batch would find its shard gone, and wrongly report the batch as not counted.
 
-`c/base` must stay permanently: without it, an old replica that hung during the migration would count from 1 afterwards.
-The results of keys have the same format as today.
+`c/base` must stay permanently. Without it, an old replica that hung during the migration would count from 1 afterwards.
+The results of idempotency keys need no migration, because their format is unchanged.
 """
 
 import time
@@ -35,7 +35,7 @@ _STOP_SECONDS = 2.0
 
 
 def migrate_format_1(cluster: Cluster, stored_epoch: bytes) -> None:
-    """Take the next step to make the sum of all shards the total of the counter without a name.
+    """Take the next step of the migration, which stores the sum of all shards as the unnamed counter's total.
 
     Does nothing if the key `epoch` no longer has the value `stored_epoch`, or if a replica still counts.
 

@@ -1,4 +1,4 @@
-"""Increments that clients wait for, and the inbox in which they and other replicas' batches wait to be counted."""
+"""Pending increments, and the inbox that queues them and other replicas' batches until they are counted."""
 
 import threading
 from collections import deque
@@ -23,9 +23,9 @@ class IncrementFailure(Enum):
     NOT_COUNTED = "not counted"  # and never will be
     UNKNOWN = "unknown"  # it may have been counted, or may still be
     VALUE_LOST = "lost"  # it may have been counted, with an unknown value; if not, it never will be
-    NO_ROOM = "no room"  # not accepted; an earlier request with its key may have been counted
+    NO_ROOM = "no room"  # over capacity; an earlier request with the same key may have been counted
     INVALID_TOTAL = "its total in etcd is invalid"  # not counted
-    OTHER_BY = "another increment has this key"  # which raised the counter by another number
+    OTHER_BY = "another increment has this key"  # that increment had a different `by`
     COUNTER_DELETED = "its key has a value that the counter has yet to reach"  # not counted
 
 
@@ -37,13 +37,14 @@ IncrementOutcome = ValueOrOverLimit | IncrementFailure
 class PendingIncrement(Increment):
     """An increment whose client waits for the outcome. Safe for use by many threads.
 
-    Only the first call of `settle` has an effect. A Future would do, too, but creating and settling one takes a fifth
-    of a replica's time for an increment.
+    Only the first call of `settle` has an effect. This class replaces a Future, because creating and settling a Future
+    takes a fifth of the time that a replica spends on an increment.
 
     Attributes:
-        is_in_doubt: Whether it can't be found out any more if the increment was counted.
+        is_in_doubt: Whether it can no longer be determined if the increment was counted.
         is_replayed: Whether the outcome is known to be that of an earlier request with the same key.
-        may_need_room: Whether the replica did not know its key or its counter when the increment arrived.
+        may_need_room: Whether its idempotency key or its counter was new to this replica, so that it may use up
+            capacity.
         outcome: The outcome, or None if the increment is not settled yet.
     """
 
@@ -68,14 +69,18 @@ class PendingIncrement(Increment):
             callback(self)
 
     def settle_repeat(self, outcome: IncrementOutcome) -> None:
-        """Set the outcome that follows from the key's result. An increment in doubt may have stored that itself."""
+        """Settle the increment with the outcome that is stored for its idempotency key.
+
+        An increment in doubt is not marked as replayed, because its own earlier attempt may have stored the result.
+        """
         self.is_replayed = not self.is_in_doubt
         self.settle(outcome)
 
     def refuse(self) -> None:
         """Settle the increment as not counted.
 
-        With a key, the outcome is unknown instead, because another request with this key may be counted at any replica.
+        With an idempotency key, the outcome is UNKNOWN instead, because any replica may count another request with the
+        same key.
         """
         self.settle(IncrementFailure.NOT_COUNTED if self.result_key is None else IncrementFailure.UNKNOWN)
 
@@ -103,26 +108,26 @@ class PendingIncrement(Increment):
 
 @dataclass(frozen=True)
 class PeerBatch:
-    """A batch that another replica has sent, and its outcome, or the error that kept this replica from learning it."""
+    """A batch from another replica, with a future for its outcome or for the error that left the outcome unknown."""
 
     batch: Batch
     outcome: Future[BatchOutcome]
 
 
 class Inbox:
-    """The increments and peer batches that wait to be counted. Any thread may add some, but only one may take them.
+    """The queue of increments and peer batches. Any thread may add to it, but only one thread may take from it.
 
     Attributes:
         has_overflow: Whether more increments waited than fit into the last batch.
-        has_displaced_batches: Whether peer batches did not fit beside the last own batch. They must come before the
-            next one, which may again have the same key as they do.
+        has_displaced_batches: Whether some peer batches could not share a transaction with this replica's last batch.
+            They must be committed before its next batch, which could conflict with them again.
     """
 
     def __init__(self) -> None:
         self._increments: deque[PendingIncrement] = deque()
         self._peer_batches: deque[PeerBatch] = deque()
         self._condition = threading.Condition()
-        self._awaited_count = 1  # by the thread in `wait`
+        self._awaited_count = 1  # the number of entries that the thread in `wait` is waiting for
         self.has_overflow = self.has_displaced_batches = False
 
     def __len__(self) -> int:
@@ -134,7 +139,7 @@ class Inbox:
             self._notify()
 
     def submit_batch(self, batch: Batch) -> Future[BatchOutcome]:
-        """Add another replica's batch. Returns its outcome."""
+        """Add another replica's batch. Returns a future for its outcome."""
         peer_batch = PeerBatch(batch, Future())
         with self._condition:
             self._peer_batches.append(peer_batch)
@@ -151,12 +156,12 @@ class Inbox:
             ]
 
     def put_back(self, increments: Iterable[PendingIncrement]) -> None:
-        """Put increments back, in front of the others."""
+        """Put increments back at the front of the queue."""
         with self._condition:
             self._increments.extendleft(reversed(list(increments)))
 
     def give_up(self, increment: PendingIncrement) -> None:
-        """Settle an increment whose client has waited for too long."""
+        """Settle an increment that has timed out."""
         with self._condition:
             is_waiting = increment in self._increments and not increment.is_in_doubt
             if is_waiting:
@@ -167,7 +172,7 @@ class Inbox:
             increment.settle(IncrementFailure.UNKNOWN)
 
     def take_increments(self) -> list[PendingIncrement]:
-        """Take the increments for one batch: as many as fit into it, and no key twice."""
+        """Take as many increments as fit into one batch, with at most one increment per idempotency key."""
         taken: list[PendingIncrement] = []
         remaining: list[PendingIncrement] = []
         written_keys: set[str | bytes] = set()  # totals and results: each takes an operation, as does the receipt
@@ -184,7 +189,7 @@ class Inbox:
         return taken
 
     def take_peer_batches(self, own_batch: Batch | None) -> list[PeerBatch]:
-        """Take the peer batches that fit into one transaction with the own batch, and don't write the same keys."""
+        """Take the peer batches that fit into one transaction with `own_batch`, and whose keys don't conflict."""
         taken: list[PeerBatch] = []
         remaining: list[PeerBatch] = []
         written_keys = own_batch.exclusive_keys if own_batch else frozenset()
@@ -193,7 +198,7 @@ class Inbox:
             for peer_batch in self._peer_batches:
                 batch = peer_batch.batch
                 size = len(written_keys) + len(batch.exclusive_keys) + len(counter_names | batch.counter_names)
-                # A replica that got no answer may have sent another batch, which writes the same receipt.
+                # A replica that got no response may have sent a second batch, which writes the same receipt.
                 if size <= MAX_TRANSACTION_OPERATIONS and written_keys.isdisjoint(batch.exclusive_keys):
                     written_keys |= batch.exclusive_keys
                     counter_names |= batch.counter_names
@@ -205,7 +210,7 @@ class Inbox:
         return taken
 
     def wait(self, seconds: float, count: int = 1) -> bool:
-        """Wait until `count` increments and peer batches are here, until `wake` is called, or for `seconds`.
+        """Wait until `count` increments and peer batches are queued, `wake` is called, or `seconds` have passed.
 
         Returns whether there is something to count.
         """

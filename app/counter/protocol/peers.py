@@ -1,9 +1,9 @@
 """The connections on which replicas send their batches to the committer.
 
-This is the replica with the oldest receipt. A batch is one line of JSON, and so is its outcome.
+The committer is the replica with the oldest receipt. A batch is one line of JSON, and so is its outcome.
 
-Sending batches only saves time, because any replica may commit any batch. A replica that gets no answer commits the
-same batch itself.
+Forwarding batches is only an optimization, because any replica may commit any batch. A replica that gets no response
+commits the same batch itself.
 """
 
 import json
@@ -26,17 +26,18 @@ from service.tls import COUNTER_ROLE, CertificateError, Identity, check_role, tl
 
 _log = logging.getLogger(__name__)
 
-# Seconds to wait for a peer's answer. If the peer hangs, all clients of the batch lose this time. A commit takes
-# milliseconds. While etcd elects a leader, it takes longer than this, and then it is better to ask etcd directly.
+# Seconds to wait for a peer's response. If the peer hangs, all clients of the batch are delayed by this long. A commit
+# takes milliseconds. A leader election in etcd takes longer than this timeout, but then it is better to call etcd
+# directly anyway.
 PEER_TIMEOUT = 0.3
 
-# Seconds for which nothing is sent to a peer that did not answer. It is short at first, because the peer may only be
-# late, and replicas that commit directly get in each other's way. It doubles each time that the peer still does not
-# answer, because batches that are sent to a hanging peer wait in vain, until its receipt expires.
+# Seconds to back off from a peer that did not answer. The backoff starts short, because the peer may only be slow, and
+# replicas that commit directly conflict with each other. It doubles after each further failure, because a hanging peer
+# delays every batch sent to it until its receipt expires.
 _MIN_BACKOFF = 0.3
 _MAX_BACKOFF = 3.0
 
-# Seconds that a peer may take to show its certificate.
+# Seconds that a peer may take for the TLS handshake.
 _HANDSHAKE_TIMEOUT = 5.0
 
 
@@ -44,7 +45,7 @@ class PeerClient:
     """A connection to the committer. For use by one thread."""
 
     def __init__(self, identity: Identity | None) -> None:
-        """`identity` is this replica's own, for TLS, or None if replicas don't use TLS."""
+        """`identity` is this replica's TLS identity, or None if replicas don't use TLS."""
         self._identity = identity
         self._address = ""
         self._connection: BufferedRWPair | None = None
@@ -67,7 +68,7 @@ class PeerClient:
             connection.write(encode_batch(batch))
             connection.flush()
             outcome = parse_outcome(connection.readline(), batch)
-        except (OSError, ValueError) as error:  # ValueError if the connection was closed, as "" is not JSON
+        except (OSError, ValueError) as error:  # a closed connection gives ValueError, because "" is not JSON
             self._back_off(error)
             raise EtcdUnavailableError(f"{address}: {error}") from error
         self._backoff = _MIN_BACKOFF
@@ -75,7 +76,7 @@ class PeerClient:
 
     def close(self) -> None:
         if self._connection is not None:
-            with suppress(OSError):  # the rest can't be sent any more
+            with suppress(OSError):  # flushing fails if the connection is broken
                 self._connection.close()
             self._connection = None
 
@@ -88,9 +89,9 @@ class PeerClient:
         connection = socket.create_connection((host.strip("[]"), int(port)), timeout=PEER_TIMEOUT)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if self._identity is not None:
-            # The certificate has the role as its name, because replicas reach each other by IP address.
+            # Verify the role instead of a host name, because replicas reach each other by IP address.
             connection = self._identity.client_context.wrap_socket(connection, server_hostname=COUNTER_ROLE)
-        with connection:  # the file keeps the socket open until it is closed itself
+        with connection:  # the socket stays open until the file object is closed, too
             self._connection = connection.makefile("rwb")
         return self._connection
 
@@ -118,15 +119,15 @@ class PeerServer(socketserver.ThreadingTCPServer):
         identity: Identity | None = None,
         listen_ip: str = "",
     ) -> None:
-        """Listen on a port, as `listen` does. `submit_batch` starts to count a batch. Raises OSError.
+        """Listen on a port (see `listen`). `submit_batch` queues a batch for counting. Raises OSError.
 
         With an `identity`, only peers that have a replica's certificate are accepted.
         """
-        # Not TCPServer.__init__, which creates a socket for IPv4 only.
+        # Skip TCPServer.__init__, which would create an IPv4-only socket.
         socketserver.BaseServer.__init__(self, (listen_ip, port), _Handler)
         self.socket = listen(port, listen_ip)
         self.server_address = self.socket.getsockname()
-        if identity is not None:  # each handler does its own handshake, so that no other peer waits for it
+        if identity is not None:  # handshakes run in the handler threads, so they don't block other peers
             self.socket = identity.server_context.wrap_socket(
                 self.socket, server_side=True, do_handshake_on_connect=False
             )
@@ -139,7 +140,7 @@ class PeerServer(socketserver.ThreadingTCPServer):
         self.server_close()
 
     def handle_error(self, _request: object, client_address: object) -> None:
-        """Log why a connection's thread has failed. Only this connection ends. socketserver calls this method."""
+        """Log the exception of a connection's thread. Other connections continue. socketserver calls this method."""
         _log.exception("can't answer a batch from %s", client_address)
 
 
@@ -148,7 +149,7 @@ class _Handler(socketserver.StreamRequestHandler):
     server: PeerServer
 
     def handle(self) -> None:
-        """Answer until the peer disconnects. If an outcome is unknown, close the connection instead of answering."""
+        """Serve batches until the peer disconnects. If an outcome is unknown, close the connection without a reply."""
         if isinstance(self.connection, ssl.SSLSocket) and not self._is_replica(self.connection):
             return
         self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -178,10 +179,10 @@ class _Handler(socketserver.StreamRequestHandler):
 
 
 def encode_batch(batch: Batch) -> bytes:
-    """Encode a batch. The increments' limits, and then their `above`, are fields at the end, but only if needed.
+    """Encode a batch. The increments' limits and `above` values are appended as extra fields, but only if needed.
 
-    Releases that don't know one of these must reject such a batch, and the additional field makes them do so. They can
-    read all other batches, and expect `counted` to include the batch itself.
+    A release that does not support limits or `above` must reject a batch that uses them, and the extra field makes it
+    do so. Such releases can read all other batches. They expect `counted` to include the batch itself.
     """
     increments = [(each.name, each.by, each.result_key and each.result_key.hex()) for each in batch.increments]
     counted = batch.counted + sum(each.by for each in batch.increments)
@@ -206,7 +207,7 @@ def parse_batch(line: bytes) -> Batch:
 
 
 def encode_outcome(outcome: BatchOutcome, batch: Batch) -> bytes:
-    """Encode a batch's outcome as all releases do: the receipt's revision, totals, blocking keys, `is_only_batch`."""
+    """Encode an outcome in the format of all releases: receipt revision, totals, blocking keys, `is_only_batch`."""
     match outcome:
         case Counted(revision, previous_totals, is_only_batch):
             return _line([revision, previous_totals, {}, is_only_batch])

@@ -1,8 +1,8 @@
 """Reads totals and results for clients.
 
-The replica joined this cluster when its count was complete. As it stays complete, no read has to check that.
-But each read checks that the replica's receipt still exists. A recovery waits only for replicas that had a receipt, so
-it could lose a total that another replica has returned.
+Reads need not check for a recovery in progress, because a replica joins a cluster only after its count is complete, and
+the count then stays complete. But each read checks that the replica's receipt still exists. A recovery waits only for
+replicas that had a receipt, so it could lose a total that a replica without a receipt has returned.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -18,14 +18,14 @@ from etcd.operations import exists, get, prefix_request
 
 
 class TotalsQuery(NamedTuple):
-    """A client's query for totals. `key` and `end` are a range as in etcd. Without `end`, it is only `key`."""
+    """A query for totals. `key` and `end` are an etcd key range. If `end` is empty, the query reads only `key`."""
 
     key: bytes
     end: bytes = b""
     limit: int = 1
 
 
-# For each query, its totals by the names of the counters. A total is None if it is invalid.
+# For each query, the totals by counter name. An invalid total is None.
 TotalsByQuery = Mapping[TotalsQuery, Mapping[str, int | None]]
 
 
@@ -58,7 +58,7 @@ def read_totals(state: EpochState, receipt: str, queries: Collection[TotalsQuery
 
 
 def read_known_keys(state: EpochState, receipt: str, result_keys: Collection[bytes]) -> set[bytes]:
-    """Return those of the keys that have a result. Raises ReceiptLostError and EtcdError."""
+    """Return the result keys that exist in etcd. Raises ReceiptLostError and EtcdError."""
     known_keys: set[bytes] = set()
     remaining = list(result_keys)
     while remaining:

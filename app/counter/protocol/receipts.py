@@ -1,6 +1,6 @@
 """A replica's receipt: the key `w/ADDRESS/POD/NODE/ID`, which each of the replica's batches writes.
 
-Its value has the totals before the last batch, and how many numbers the replica has taken with this receipt:
+Its value holds the totals before the last batch, and how many numbers the replica has issued with this receipt:
 `NAME=TOTAL NAME=TOTAL +=COUNTED`.
 """
 
@@ -37,5 +37,5 @@ def previous_totals_in(value: bytes) -> dict[str, int]:
 
 
 def counted_in(value: bytes) -> int:
-    """Return how many numbers the owner has taken with this receipt, of all counters."""
+    """Return how many numbers the owner has issued with this receipt, across all counters."""
     return int(value.rpartition(b" +=")[2]) if b" +=" in value else 0

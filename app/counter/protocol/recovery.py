@@ -22,12 +22,14 @@ from service.epochs import FIRST_EPOCH, Epoch, View, new_count_epoch
 
 _log = logging.getLogger(__name__)
 
-# Seconds without a merge after which the count is complete, because all running replicas have finished by then. If
-# another count epoch would begin, they wait longer for a replica that may only hang: as long as its lease lasts.
+# The recovery ends after MERGE_TIMEOUT seconds without a merge, because all running replicas have finished by then. If
+# ending it would start a new count epoch, the replicas wait HUNG_REPLICA_TIMEOUT (the lease TTL) instead, in case the
+# missing replica is only hanging.
 MERGE_TIMEOUT = 3.0
 HUNG_REPLICA_TIMEOUT = 15.0
 
-# The most values that one transaction merges. The view takes one more operation, and the epoch one more comparison.
+# The maximum number of values per merge transaction. It leaves one operation for the view, and one comparison for the
+# epoch.
 MAX_MERGED_VALUES = MAX_OPERATIONS - 1
 
 
@@ -39,7 +41,7 @@ class Recovery:
     """
 
     def __init__(self, cluster: Cluster, epoch: Epoch, restored: View, state: EpochState) -> None:
-        """`restored` is what the restored data have, and `state` what this replica knows of the previous epoch."""
+        """`restored` is the view of the restored data. `state` is this replica's state from the previous epoch."""
         self.cluster = cluster
         self.has_merged = False
         self._epoch = epoch
@@ -62,7 +64,7 @@ class Recovery:
         self._end_if_merged()
 
     def _merge(self, keys_in_doubt: Iterable[bytes]) -> None:
-        """Merge all values that this replica knows into etcd, and then write its view. This may be repeated."""
+        """Merge all values that this replica knows into etcd, and then write its view. This is safe to retry."""
         state = self._state
         state.close()
         if not can_know_more(state.epoch, self._restored):
@@ -76,9 +78,9 @@ class Recovery:
         self._write([], [put(view_key, encode_view(state))])
 
     def _put_larger(self, values: Mapping[bytes, bytes], view_key: bytes) -> bool:
-        """Write each value that is larger than etcd's. Also write `view_key`, so that others see that merging goes on.
+        """Write each value that is larger than etcd's. Also touch `view_key` to show that the merge is in progress.
 
-        Returns False if another replica has changed one of the values meanwhile. Then call this again.
+        Returns False if another replica has changed one of the values meanwhile. The caller must then retry.
         """
         response = self.cluster.transact(TxnRequest(compare=[self._epoch_unchanged], success=list(map(get, values))))
         if not response.succeeded:
@@ -101,7 +103,8 @@ class Recovery:
         if newest_revision != self._newest_revision:
             self._newest_revision, self._last_merge_at = newest_revision, time.monotonic()
         views = [parse_view(pair.value) for pair in pairs if pair.value]
-        # The first epoch is a recovery, too. Usually no replica knows anything, but all other data may have been lost.
+        # The first epoch also starts with a recovery, in case the replicas hold the only surviving copy of a count.
+        # Usually, they have nothing to merge.
         is_new = self._epoch.number == FIRST_EPOCH and not views
         is_complete = is_new or has_all_values(self._epoch.number, self._restored, views)
         if time.monotonic() - self._last_merge_at < (MERGE_TIMEOUT if is_complete else HUNG_REPLICA_TIMEOUT):
@@ -110,7 +113,7 @@ class Recovery:
         if is_new or not is_complete:
             count_epoch = new_count_epoch(count_epoch, *(view.count_epoch for view in views))
         recovered_epoch = Epoch(self._epoch.number, count_epoch)
-        # This replica may have hung since it read the views, so the transaction checks that they are the same.
+        # This replica may have hung since it read the views, so the transaction checks that they are unchanged.
         operations = [put(keys.EPOCH, recovered_epoch.encode()), delete_prefix(keys.VIEW_PREFIX)]
         if self._write([unchanged_since(newest_revision, keys.VIEW_PREFIX)], operations):
             if is_complete:
@@ -119,7 +122,7 @@ class Recovery:
                 _log.warning("count recovered: the last values may be missing, and may be returned again")
 
     def _write(self, compare: Sequence[Compare], operations: Sequence[RequestOp]) -> bool:
-        """Write if the count is still being recovered and the comparisons hold. Returns whether this was done."""
+        """Write if the recovery is still in progress and the comparisons hold. Returns whether the write happened."""
         request = TxnRequest(compare=[self._epoch_unchanged, *compare], success=operations)
         return bool(self.cluster.transact(request).succeeded)
 
@@ -143,7 +146,7 @@ def values_to_merge(state: EpochState, restored: View, keys_in_doubt: Iterable[b
 
 
 def has_all_values(epoch: int, restored: View, views: Sequence[View]) -> bool:
-    """Return whether the replicas that have merged, with these views, knew all values returned before `epoch`."""
+    """Return whether the replicas' `views` prove that every value returned before `epoch` has been recovered."""
     newest = max([restored, *views], key=lambda view: (view.epoch, view.at))
     merged_receipts = frozenset(itertools.chain.from_iterable(view.own for view in views))
     return (
@@ -155,7 +158,7 @@ def has_all_values(epoch: int, restored: View, views: Sequence[View]) -> bool:
 
 
 def encode_view(state: EpochState) -> bytes:
-    """Encode how much a replica with this state knows, for `parse_view`."""
+    """Encode the view of a replica with this state. `parse_view` decodes it."""
     fields = {"epoch": state.epoch.number, "count_epoch": state.epoch.count_epoch, "at": state.watched_revision}
     return json.dumps(
         fields | {"since": state.results_since, "living": [*state.receipts], "own": [*state.own_receipts]}

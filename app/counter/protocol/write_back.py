@@ -1,6 +1,7 @@
-"""Writes a counter's total back to etcd, after a person has written a smaller one over it.
+"""Writes a counter's total back to etcd after an operator has overwritten it with a smaller one.
 
-Replicas ignore the smaller total. But replicas that start later know only what etcd has, and would repeat values.
+Running replicas ignore the smaller total. But replicas that start later know only what etcd has, and would return
+duplicate values.
 """
 
 import logging
@@ -16,13 +17,13 @@ _log = logging.getLogger(__name__)
 
 
 def write_back_totals(state: EpochState, receipt: OwnReceipt) -> None:
-    """Write back the totals that may have been lowered. Those that fail stay in `state.lowered_totals`.
+    """Write back the totals that may have been lowered. If a write fails, its counter stays in `state.lowered_totals`.
 
     Raises ReceiptLostError and EtcdError.
     """
-    for name in sorted(state.lowered_totals.copy()):  # the watch may add some meanwhile
+    for name in sorted(state.lowered_totals.copy()):  # the watch may add names meanwhile
         is_done = False
-        state.lowered_totals.discard(name)  # first, because the total may be lowered again at any time
+        state.lowered_totals.discard(name)  # before the write, because the total may be lowered again meanwhile
         try:
             is_done = _write_back(state, receipt, name)
         finally:
@@ -36,15 +37,15 @@ def _write_back(state: EpochState, receipt: OwnReceipt, name: str) -> bool:
     response = state.cluster.read(RangeRequest(key=key))
     stored = total_in(response.kvs[0]) if response.kvs else None
     if stored is None:
-        return True  # it was deleted, or is invalid
+        return True  # the total was deleted, or is invalid
     state.update({name: stored}, {}, int(response.header.revision))
     known = state.total_of(name)
     if known.mod_revision != stored.mod_revision:
         return False
     if known.value <= stored.value:
         return True
-    # These are the conditions of a batch. The first keeps a deleted counter deleted. The second fails after a restore,
-    # in which a person may have taken the count back on purpose.
+    # Use the same comparisons as a batch. Comparing the total keeps a deleted counter deleted. Comparing the receipt
+    # fails after a restore, with which an operator may have rolled the count back on purpose.
     compare = [unchanged(key, stored.mod_revision), unchanged(receipt.key.encode(), receipt.revision)]
     if not state.cluster.transact(TxnRequest(compare=compare, success=[put(key, b"%d" % known.value)])).succeeded:
         return False

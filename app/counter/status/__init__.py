@@ -1,4 +1,4 @@
-"""The state of the whole system as one replica sees it, for `/status` and the page.
+"""The status of the whole system as one replica sees it, for `/status` and the live page.
 
 Counting must not depend on anything here, nor wait for it.
 """

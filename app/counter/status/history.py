@@ -1,4 +1,4 @@
-"""The speed of counting, and each replica's share of it, as this replica knows them from its watch of etcd."""
+"""The increment rate, and each replica's share of it, derived from this replica's etcd watch."""
 
 import threading
 import time
@@ -9,7 +9,7 @@ from itertools import pairwise
 from counter.protocol.epoch_state import EpochState
 from counter.protocol.receipts import owner_of
 
-# Seconds between two samples, and for which samples are kept.
+# Seconds between samples, and seconds for which samples are kept.
 SAMPLE_INTERVAL = 5.0
 RETENTION = 300.0
 
@@ -22,8 +22,8 @@ class History:
 
     def __init__(self, epoch_state: Callable[[], EpochState]) -> None:
         self._epoch_state = epoch_state
-        # Each sample is a time, and how much each replica had counted by then. The difference between two samples was
-        # counted between them.
+        # Each sample is a timestamp and each replica's cumulative count at that time. Rates are computed from the
+        # differences between consecutive samples.
         self._samples = deque(
             [(time.monotonic(), self._counted_by_owner())], maxlen=int(RETENTION / SAMPLE_INTERVAL) + 1
         )
@@ -42,7 +42,7 @@ class History:
         self._samples.append((now, self._counted_by_owner()))
 
     def rates(self, now: float) -> list[tuple[float, float]]:
-        """Return pairs, the oldest first: how many seconds ago, and increments per second across all counters."""
+        """Return (seconds ago, increments per second across all counters) pairs, oldest first."""
         pairs = pairwise(list(self._samples))
         return [
             (round(now - end, 1), round(_increases(before, counted).total() / (end - start), 1))
@@ -50,7 +50,7 @@ class History:
         ]
 
     def shares(self) -> dict[str, float | None]:
-        """Return each replica's share (0 to 1) of what was counted in the last minute, by the owner of its receipt.
+        """Return each replica's share (0 to 1) of what was counted in the last minute, by receipt owner.
 
         The shares are None if nothing was counted.
         """
@@ -66,7 +66,7 @@ class History:
 
 
 def _increases(previous: Counter[str], current: Counter[str]) -> Counter[str]:
-    """Return how much each replica has counted between two samples. If its count is lower, it has a new receipt."""
+    """Return how much each replica has counted between two samples. A lower count means that it got a new receipt."""
     if not previous:  # at the previous sample, this replica knew no receipts yet
         return Counter()
     return Counter(

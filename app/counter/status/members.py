@@ -1,4 +1,4 @@
-"""The state of etcd's members, as the page shows it."""
+"""The status of the etcd members, as the live page shows it."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -8,12 +8,12 @@ from etcd.status import Status
 
 @dataclass(frozen=True)
 class MemberStatus:
-    """The state of one member. If the member does not answer, all but its name is None.
+    """The status of one member. If the member does not answer, all fields except `name` are None.
 
     Attributes:
         name: The name of its pod.
         ready: Whether it knows a leader, and has nearly all data that the others have.
-        votes: Whether it is ready and counts for a quorum. A new member does not at first, because it is a learner.
+        votes: Whether it is ready and counts toward the quorum. A new member starts as a learner, which can't vote.
         leads: Whether it is the leader.
         revision: Its newest revision.
         bytes: How many bytes of its database are in use.
@@ -28,9 +28,9 @@ class MemberStatus:
 
 
 def member_statuses(statuses: Mapping[str, Status | None]) -> list[MemberStatus]:
-    """Return the state of each member, given the members' own statuses by name.
+    """Return the status of each member, given the statuses that the members report, by name.
 
-    Only a comparison of their Raft logs shows which members are ready.
+    Readiness depends on all members, because it is determined by comparing their Raft logs.
     """
     members = []
     for name, status in statuses.items():

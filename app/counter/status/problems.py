@@ -1,4 +1,4 @@
-"""Sentences about the system's problems, and what people can do."""
+"""Messages that describe the system's problems, and tell operators what to do."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
@@ -7,28 +7,29 @@ from typing import Any
 from counter.status.members import MemberStatus
 from etcd.keys import repair_hint
 
-# Seconds that backup's journal may be behind before the page says so. One or two are normal.
+# Report a problem if the backup journal lags by more than this many seconds. One or two are normal.
 _MAX_LAG = 10.0
 
-# Seconds that the copy in the bucket may be old. Three are normal. The alert OffsiteCopyTooOld has the same number.
+# Report a problem if the copy in the bucket is older than this many seconds. Three are normal. The alert
+# OffsiteCopyTooOld uses the same threshold.
 _MAX_OFFSITE_AGE = 60.0
 
-# From this share on, the room for keys and counters is a problem. The alert RoomFillsUp has the same number.
+# Report a problem if more than this fraction of the capacity is used. The alert RoomFillsUp uses the same threshold.
 _MAX_ROOM_SHARE = 0.8
 
-# Seconds before its end from which a certificate is a problem. The alert CertificateEnds has the same number.
+# Report a certificate this many seconds before it expires. The alert CertificateEnds uses the same threshold.
 _CERTIFICATE_NOTICE = 90 * 24 * 60 * 60
 
 
 def of_members(members: Sequence[MemberStatus], *, has_quorum: bool) -> Iterator[str]:
-    """Name the members that don't vote. `has_quorum`: whether etcd has returned the count."""
+    """Report the members that don't vote. `has_quorum` says whether this replica could read the count from etcd."""
     if not has_quorum:
         yield "This replica counts nothing: etcd does not answer, is full, or is still being restored."
         yield "If this lasts, `kubectl logs deployment/etcd-controller` says how to repair etcd."
         yield "Don't restart the replicas until then, because they remember the count."
     not_voting = [member for member in members if not member.votes]
     unreachable = [member for member in not_voting if member.votes is None]
-    # With a quorum, most members vote. If half of them or more seem not to, some only don't answer this replica.
+    # A quorum means that most members vote. If half or more seem not to, this replica just can't reach some of them.
     if has_quorum and unreachable and 2 * len(not_voting) >= len(members):
         yield "This replica gets no answer from etcd's members, so it can't tell how many of them vote."
     elif not_voting:
@@ -41,12 +42,12 @@ def of_members(members: Sequence[MemberStatus], *, has_quorum: bool) -> Iterator
 
 
 def of_counters(invalid_totals: Collection[str]) -> Iterator[str]:
-    """Say how to repair invalid totals, but only the first three."""
+    """Explain how to repair invalid totals, for at most three counters."""
     return map(repair_hint, sorted(invalid_totals)[:3])
 
 
 def of_room(used_share: float) -> Iterator[str]:
-    """Say if the room for keys and counters is full, or nearly so."""
+    """Report if the capacity for idempotency keys and counters is used up, or nearly so."""
     if used_share > _MAX_ROOM_SHARE:
         consequence = "so new ones get 429" if used_share > 1 else "and at 100 % new ones get 429"
         yield f"The room for keys and counters is {100 * used_share:.0f} % full, {consequence}."
@@ -54,7 +55,10 @@ def of_room(used_share: float) -> Iterator[str]:
 
 
 def of_certificates(authority_end: float, ends: Mapping[str, float], now: float) -> Iterator[str]:
-    """Say which certificates have expired, or will soon. `ends` has their ends by their owners. 0 is in the past."""
+    """Report certificates that have expired or will expire soon.
+
+    `ends` maps each certificate's owner to its expiry, as a Unix time. An expiry of 0 counts as expired.
+    """
     ending = {owner: end for owner, end in ends.items() if end < now + _CERTIFICATE_NOTICE}
     if expired := [owner for owner, end in ending.items() if end < now]:
         yield f"Certificates have expired: those of {', '.join(expired)}."
@@ -78,7 +82,7 @@ def of_controller(status: Mapping[str, Any]) -> Iterator[str]:
 
 
 def of_backup(status: Mapping[str, Any]) -> Iterator[str]:
-    """Say if backup does not answer, or if its journal is interrupted or behind.
+    """Report if the backup service does not answer, or if its journal is interrupted or lagging.
 
     If all members and replicas were lost now, the changes that the journal lacks would be lost, too.
     """
@@ -92,7 +96,10 @@ def of_backup(status: Mapping[str, Any]) -> Iterator[str]:
 
 
 def of_bucket(offsite: Mapping[str, Any] | None) -> Iterator[str]:
-    """Say if backup can't use its bucket, or if the copy there is old. `offsite` is None without a bucket."""
+    """Report if the backup service can't use its bucket, or if the copy there is old.
+
+    `offsite` is None if there is no bucket.
+    """
     if offsite is None:
         return
     age, problem = offsite["age"], offsite["problem"]

@@ -1,7 +1,7 @@
-"""The answer of `/status`: the state of the whole system. It is made on request, but once a second at most.
+"""The response of `/status`: the status of the whole system. It is built on demand, at most once per second.
 
-etcd's members, the controller and backup are called at the same time. If one does not answer within half a second, its
-state is unknown.
+The etcd members, the controller and the backup service are queried in parallel. If one of them does not answer within
+half a second, its status is reported as unknown.
 """
 
 import json
@@ -25,28 +25,28 @@ from service import web
 from service.advice import add_flags
 from service.tls import expiry_or_zero
 
-# Seconds for which an answer may be repeated.
+# Seconds for which a response is cached.
 _MAX_AGE = 1.0
 
 # Seconds to wait for each program's status, and for all of them together.
 _CALL_TIMEOUT = 0.4
 _OVERALL_TIMEOUT = 0.5
 
-_EXPIRY_FIELD = "certificate_expires_at"  # in the status of the controller and of backup
+_EXPIRY_FIELD = "certificate_expires_at"  # in the status of the controller and of the backup service
 
 _Answer = TypeVar("_Answer")
 
 
 class StatusReader:
-    """Makes one answer for all who request it. Safe for use by many threads."""
+    """Builds one status response that concurrent callers share. Safe for use by many threads."""
 
     def __init__(self, replica: Replica, settings: Settings) -> None:
-        """Begin to sample how fast the replicas count."""
+        """Start sampling the increment rate."""
         self._replica = replica
         self._settings = settings
         members = [MemberClient(endpoint, timeout=_CALL_TIMEOUT) for endpoint in settings.etcd_endpoints]
         self._members = {f"etcd-{number}": member for number, member in enumerate(members)}
-        self._expiries: dict[str, Callable[[], float]] = {}  # by the owner of a certificate
+        self._expiries: dict[str, Callable[[], float]] = {}  # by certificate owner
         if identity := settings.identity:
             self._expiries["this replica"] = identity.expires_at
             for name, member in zip(self._members, settings.etcd_endpoints, strict=True):
@@ -57,7 +57,7 @@ class StatusReader:
         self._reads = CoalescedRead[bytes](lambda _: self._read(), max_age=_MAX_AGE)
 
     def read(self) -> Future[bytes]:
-        """Begin to make the answer, which is JSON as described in docs/monitoring.md."""
+        """Start to build the response, which is JSON as described in docs/monitoring.md."""
         return self._reads.submit()
 
     def _read(self) -> bytes:
@@ -107,16 +107,16 @@ class StatusReader:
 
 
 def _replicas_by_pod(shares: Mapping[str, float | None]) -> list[dict[str, object]]:
-    """Return the replicas, sorted by pod, given their shares by the owners of their receipts."""
+    """Return the replicas sorted by pod name. `shares` has each replica's share, by receipt owner."""
     replicas: list[dict[str, object]] = []
     for owner, share in shares.items():
-        _, pod, node, *_ = [*owner.split("/"), None, None]  # a replica of the previous release does not name them
+        _, pod, node, *_ = [*owner.split("/"), None, None]  # receipts of an earlier release have no pod or node
         replicas.append({"pod": pod, "node": node, "share": share})
     return sorted(replicas, key=lambda replica: str(replica["pod"]))
 
 
 def _backup_fields(status: Mapping[str, Any]) -> dict[str, object]:
-    """Return the part of backup's status that is passed on. Clients have no use for the bucket's URL."""
+    """Return the fields of the backup service's status that clients see. They don't need the bucket URL."""
     offsite = status.get("offsite")
     return {
         "snapshot_age": status.get("snapshot_age"),
@@ -131,7 +131,7 @@ def _fetch_status(url: str) -> dict[str, Any]:
 
 
 def _result_before(deadline: float, future: Future[_Answer]) -> _Answer | None:
-    """Return the result of a future, or None if it fails or does not have one before the deadline."""
+    """Return the result of a future, or None if it fails or is not done by the deadline."""
     try:
         return future.result(max(deadline - time.monotonic(), 0))
     except Exception:  # after any error, the result is unknown

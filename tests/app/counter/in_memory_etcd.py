@@ -1,4 +1,4 @@
-"""An etcd in memory with the parts that the counter uses: transactions, revisions, leases, compaction and restore."""
+"""An in-memory etcd with the features that the counter uses: transactions, revisions, leases, compaction, restore."""
 
 import threading
 from collections.abc import Iterator
@@ -36,10 +36,10 @@ class Snapshot:
 
 
 class InMemoryEtcd:
-    """A cluster of one member, which raises the same exceptions as the client of a real etcd."""
+    """A single-member cluster that raises the same exceptions as the real etcd client."""
 
     def __init__(self) -> None:
-        self.member_count = 3  # as `members` returns it
+        self.member_count = 3  # the number that `members` reports
         self.database_size = 0  # in bytes
         self.is_down = False
         self.is_full = False
@@ -51,7 +51,7 @@ class InMemoryEtcd:
         self.leases: set[int] = set()
         self._compacted = 0
         self._lease_ids = 0
-        self.lock = threading.Lock()  # while it is held, etcd hangs
+        self.lock = threading.Lock()  # hold this lock to make etcd hang
         self.pairs: dict[bytes, KeyValue] = {}
         self._history: dict[int, dict[bytes, KeyValue]] = {1: {}}
 
@@ -78,7 +78,7 @@ class InMemoryEtcd:
             return self.range(request)
 
     def watch(self, start: int, cluster: int, _keys: KeyRange = ALL_KEYS) -> Iterator[Revision]:
-        """Yield the revisions that exist. Then raises EtcdUnavailableError, like a watch that is interrupted."""
+        """Yield the existing revisions, and then raise EtcdUnavailableError like an interrupted watch."""
         self._require_connection()
         if cluster != self.cluster:
             raise EtcdUnavailableError("the member is of another cluster")
@@ -149,7 +149,7 @@ class InMemoryEtcd:
         self.apply(TxnRequest(success=[RequestOp(request_delete_range={"key": key})]))
 
     def expire(self, lease: int) -> None:
-        """End a lease, and delete its keys."""
+        """Expire a lease, and delete its keys."""
         self.leases.discard(lease)
         expired = [key for key, pair in self.pairs.items() if pair.lease == lease]
         if expired:
@@ -166,7 +166,7 @@ class InMemoryEtcd:
         return Snapshot(self.revision, dict(self.pairs), frozenset(self.leases))
 
     def restore(self, snapshot: Snapshot, bump: int = RESTORE_BUMP) -> None:
-        """Continue from a snapshot as another cluster.
+        """Restore a snapshot as a new cluster.
 
         If the snapshot has data, the revision is raised, and older revisions are compacted.
         """

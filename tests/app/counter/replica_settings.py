@@ -1,4 +1,4 @@
-"""The settings of a replica on this machine. Its peer port is any free one."""
+"""The settings of a local test replica, which uses any free port as its peer port."""
 
 from counter.settings import Settings
 

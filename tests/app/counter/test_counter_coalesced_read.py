@@ -30,7 +30,7 @@ def test_answer_is_reused_until_max_age(clock, monkeypatch):
     numbers = itertools.count(1)
 
     def read(_):
-        clock.now += 0.3  # the answer is as old as the beginning of its read
+        clock.now += 0.3  # an answer's age is measured from the start of its read
         return next(numbers)
 
     reads = CoalescedRead(read, max_age=0.5)

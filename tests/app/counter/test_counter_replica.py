@@ -1,4 +1,4 @@
-"""Replicas with their threads, and one etcd in memory. `protocol/test_counting_model.py` tests failures."""
+"""Real replicas with their threads, on an in-memory etcd. `protocol/test_counting_model.py` tests failures."""
 
 import threading
 import time
@@ -24,7 +24,7 @@ from tests.waiting import wait_until
 
 @pytest.fixture
 def start(store):
-    """A function that starts a replica, and returns when it can count. All replicas are closed after the test."""
+    """A function that starts a replica and waits until it can count. All replicas are closed after the test."""
     with ExitStack() as replicas:
 
         def start(timeout=30, **settings):
@@ -192,7 +192,7 @@ def test_increment_after_expired_lease_is_counted(start, store):
 def test_total_is_not_read_after_lease_expired(start, store, monkeypatch):
     """A recovery does not wait for this replica, so it could lose a total that only this replica has returned."""
     replica = start()
-    monkeypatch.setattr(store, "read", Mock(side_effect=EtcdUnavailableError))  # so it does not notice by itself
+    monkeypatch.setattr(store, "read", Mock(side_effect=EtcdUnavailableError))  # hides the expiry from the replica
     store.expire(replica._counting_loop.receipt.lease)
     with pytest.raises(EtcdUnavailableError, match="no receipt"):
         total(replica)
@@ -230,7 +230,7 @@ def test_skipped_numbers_are_not_shown_as_load(start):
 
 
 def test_count_survives_empty_etcd_if_replica_remembers(start, store, monkeypatch):
-    """If the record is lost, too, and there is no backup, the controller takes this for a first start."""
+    """If the record is also lost and there is no backup, the controller treats this as a first start."""
     monkeypatch.setattr(replica_module, "_RECEIPT_CHECK_INTERVAL", 0.01)
     monkeypatch.setattr(recovery, "HUNG_REPLICA_TIMEOUT", 0.1)
     replica = start()

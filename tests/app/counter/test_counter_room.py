@@ -21,7 +21,7 @@ def room_with(in_use):
 
 
 def admitted(room, clock, seconds, **rates):
-    """Return how many requests of each client are admitted, if it sends so many a second."""
+    """Return how many requests are admitted for each client. `rates` has each client's requests per second."""
     counts = dict.fromkeys(rates, 0)
     for _ in range(seconds):
         clock.now += 1

@@ -1,1 +1,1 @@
-"""The Falcon resources of the HTTP interface, one module for each path: who may use it, and how it answers."""
+"""The Falcon resources, one module per route. Each checks the client's permissions and builds the response."""

@@ -12,7 +12,7 @@ from counter.replica import Replica
 # The number of counters on a page.
 PAGE_SIZE = 1000
 
-_QUERIES = "counter.queries"  # in the WSGI environment
+_QUERIES = "counter.queries"  # a key in the WSGI environment
 
 
 class Counters:
@@ -27,7 +27,7 @@ class Counters:
         return self._replica.fetch_page(queries)
 
     def on_get(self, request: falcon.Request, response: falcon.Response) -> None:
-        totals_by_query = result(request.env[PENDING])  # it also has the queries of other requests
+        totals_by_query = result(request.env[PENDING])  # includes the queries of other requests
         totals: dict[str, int | None] = {}
         for query in request.env[_QUERIES]:
             totals |= totals_by_query[query]
@@ -39,13 +39,13 @@ class Counters:
 
 
 def _page_queries(environ: Environ, readable: CounterSet) -> list[TotalsQuery]:
-    """Return a query for each of a client's patterns. Their results begin with the page that the request selects.
+    """Return one query per pattern that the client may read. Their merged results start with the requested page.
 
-    If one query read all counters, and the others were dropped afterwards, any page could be short or empty.
+    Reading all counters with one query and filtering them afterwards could make any page short or empty.
     """
     prefix, after = parameters.prefix_and_after(environ)
     names = [name for name in readable.names if name.startswith(prefix) and (name > after or not after)]
-    # Names can begin with two prefixes only if one of these begins with the other.
+    # Two prefixes match a common name only if one extends the other. The longer prefix is then their intersection.
     prefixes = {
         max(own, prefix, key=len) for own in readable.prefixes if own.startswith(prefix) or prefix.startswith(own)
     }

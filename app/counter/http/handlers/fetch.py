@@ -10,11 +10,11 @@ from counter.protocol.queries import total_query
 from counter.replica import Replica
 from etcd.keys import repair_hint
 
-_QUERY = "counter.query"  # in the WSGI environment
+_QUERY = "counter.query"  # a key in the WSGI environment
 
 
 class Fetch:
-    """Returns a counter's total, without counting."""
+    """Returns a counter's total without incrementing it."""
 
     def __init__(self, replica: Replica, clients: Clients, node_and_pod: Mapping[str, str]) -> None:
         self._replica = replica
@@ -29,7 +29,7 @@ class Fetch:
         return self._replica.fetch(query)
 
     def on_get(self, request: falcon.Request, response: falcon.Response, name: str = "") -> None:
-        totals_by_query = result(request.env[PENDING])  # it also has the queries of other requests
+        totals_by_query = result(request.env[PENDING])  # includes the queries of other requests
         total: int | None = totals_by_query[request.env[_QUERY]].get(name, 0)
         if total is None:
             raise falcon.HTTPServiceUnavailable(description=repair_hint(name))

@@ -9,14 +9,14 @@ from counter.http.wsgi import PENDING, Environ, Work
 
 
 class Healthz:
-    """Returns an error if no quorum of etcd answers, or if the replica is about to stop. It needs no token."""
+    """The health check. It fails if etcd has no reachable quorum, or if the replica is stopping. It needs no token."""
 
     def __init__(
         self, count_members: Callable[[], Work], node_and_pod: Mapping[str, str], is_stopping: Callable[[], bool]
     ) -> None:
         self._count_members = count_members
         self._is_stopping = is_stopping
-        # Cached, because the number seldom changes, and encoding takes a tenth of the time for an answer.
+        # Cache the body, because the member count seldom changes, and encoding takes a tenth of the response time.
         self._body_for = cache(lambda members: json_body(f"etcd members = {members}", **node_and_pod))
 
     def begin_get(self, _environ: Environ) -> Work:
@@ -30,7 +30,7 @@ class Healthz:
     on_head = on_get
 
     def on_options(self, request: falcon.Request, response: falcon.Response) -> None:
-        """Answer with the status of GET, because HAProxy's health checks send OPTIONS by default."""
+        """Return the same status code as GET, because HAProxy's health checks send OPTIONS by default."""
         response.set_header("Allow", "GET, HEAD")
         self.response_body(request.env[PENDING])
 

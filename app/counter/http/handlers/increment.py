@@ -14,17 +14,17 @@ from etcd.keys import repair_hint
 
 _log = logging.getLogger(__name__)
 
-# In the WSGI environment.
+# Keys in the WSGI environment.
 _CLIENT = "counter.client"
 _BY = "counter.by"
 
 
 class Increment:
-    """Raises a counter, and returns the increment's value.
+    """Increments a counter, and returns the increment's value.
 
-    This takes two steps, because one event loop serves all clients, and must not wait for etcd. `begin_get` checks the
-    request, and hands the increment to the replica. The loop then serves other clients, whose increments join the same
-    batch. When the batch is counted, Falcon calls `on_get`, which makes the answer.
+    The handler works in two steps, because one event loop serves all clients and must not block on etcd. `begin_get`
+    validates the request, and hands the increment to the replica. The loop then serves other clients, whose increments
+    join the same batch. When the batch is counted, Falcon calls `on_get`, which builds the response.
     """
 
     def __init__(self, replica: Replica, clients: Clients, metrics: Metrics) -> None:
@@ -53,14 +53,14 @@ class Increment:
             response.set_header("Idempotent-Replayed", "true")
         if by := request.env[_BY]:
             body = json_body(f"count value = {outcome}", value=outcome, first=outcome - by + 1)
-        else:  # as nearly always, and json would take ten times as long
+        else:  # the common case, for which `json.dumps` would take ten times as long
             body = b'{"content": "count value = %d", "message": "Status OK", "value": %d}' % (outcome, outcome)
         respond_with_value(request, response, outcome, body, self._replica.count_epoch)
 
     begin_post, on_post = begin_get, on_get
 
     def _record(self, environ: Environ, increment: PendingIncrement) -> None:
-        """Count a settled increment in the metrics, and describe it in its request's line of the debug log."""
+        """Record a settled increment in the metrics, and add its details to the request's debug log line."""
         client = environ[_CLIENT].name
         value = increment.outcome if isinstance(increment.outcome, int) else None
         self._metrics.increment_answered(increment.outcome, client)
@@ -82,11 +82,11 @@ class Increment:
 class OverLimitError(falcon.HTTPPreconditionFailed):
     """An increment was not counted because of its limit.
 
-    The status is 412, because client libraries repeat requests after some others, such as 409, on their own.
+    The status is 412 because client libraries automatically retry some alternatives, such as 409.
 
     Attributes:
-        extra_fields: Fields of the answer besides the message. The total is not called `value`, so that nobody takes it
-            for the value of an increment.
+        extra_fields: Additional fields for the response body. The total is not called `value`, so that clients don't
+            mistake it for the value of an increment.
     """
 
     def __init__(self, total: int, increment: PendingIncrement) -> None:

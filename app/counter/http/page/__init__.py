@@ -1,1 +1,1 @@
-"""The page at `/`: one document, made of `page.html`, its style and its script. It gets its data from `/status`."""
+"""The live page at `/`: one document, built from `page.html`, `page.css` and `page.js`. It polls `/status`."""

@@ -1,13 +1,13 @@
-// Reads `/status` once a second, and shows it. The button sends an increment.
-// If the counter requires a token, the page asks for one, and shows as much as that token's client may read.
+// Polls `/status` once a second, and displays it. The button sends an increment.
+// If the counter requires a token, the page prompts for one, and shows only what that token's client may read.
 
-const INTERVAL = 1000; // ms between two requests
-const TIMEOUT = 4000; // ms to wait for an answer
-const CHART_PERIOD = 300; // s that the chart shows
-const DOUBLE_CLICK_INTERVAL = 500; // ms after a click in which another one is ignored
+const INTERVAL = 1000; // ms between polls, and between retries
+const TIMEOUT = 4000; // ms to wait for a response
+const CHART_PERIOD = 300; // seconds of history that the chart shows
+const DOUBLE_CLICK_INTERVAL = 500; // ms after a click during which further clicks are ignored
 
-// Requests go to paths beside the page's own, because an ingress may serve the page under any path, with or without a
-// slash at its end.
+// Request URLs are relative to the page's path, because an ingress may serve the page under any path, with or without a
+// trailing slash.
 const BASE_URL = location.origin + location.pathname.replace(/\/?$/, "/");
 
 const $ = (id) => document.getElementById(id);
@@ -15,22 +15,22 @@ const { format } = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
 const formatNumber = (value) => (value == null ? "–" : format(value));
 const setText = (id, text) => {
   const element = $(id);
-  if (element.textContent !== text) element.textContent = text; // a screen reader reads each change
+  if (element.textContent !== text) element.textContent = text; // screen readers announce every write
 };
 const sleep = (time) => new Promise((resolve) => setTimeout(resolve, time));
 
-// Requests. The token is only in this variable, so the browser forgets it with the page. A refused read is not sent
-// again with the same token, because the replicas count refusals in a metric.
+// Requests. The token is kept only in memory, so it is gone when the page closes. A refused read is not retried with
+// the same token, because each refusal is counted in the replicas' metrics.
 
 class Refusal extends Error {}
 
-// `unauthorized` is the refusal of the token (401). `forbidden` has the refusals of single addresses (403).
+// `unauthorized` holds the 401 error if the token was refused. `forbidden` holds the 403 errors, by path.
 const newLogin = (token) => ({ token, unauthorized: null, forbidden: new Map() });
 let login = newLogin("");
 
-// Returns the response. Throws a Refusal if the token is missing or unknown, or if its client lacks the right.
+// Returns the response. Throws a Refusal if the token is missing or unknown, or if its client lacks permission.
 async function send(address, options = {}) {
-  const usedLogin = login; // a late answer says nothing about a newer token
+  const usedLogin = login; // a late response must not affect a newer token
   const { token } = usedLogin;
   const headers = { ...options.headers, ...(token && { Authorization: `Bearer ${token}` }) };
   const response = await fetch(`${BASE_URL}${address}`, { ...options, headers, signal: AbortSignal.timeout(TIMEOUT) });
@@ -50,7 +50,7 @@ async function readError(response) {
   return message ?? `error ${response.status}`;
 }
 
-// Returns the answer's JSON, or null if the request is refused.
+// Returns the parsed response body, or null if the request is refused.
 async function getJson(address) {
   if (login.unauthorized || login.forbidden.has(address)) return null;
   try {
@@ -63,14 +63,14 @@ async function getJson(address) {
   }
 }
 
-// People paste a token with spaces, invisible characters, quotes, or the rest of the header.
+// Removes what users may paste along with a token: spaces, invisible characters, quotes, or the rest of the header.
 function extractToken(text) {
   const words = text.split(/[\s\p{Format}\p{Quotation_Mark}`]+/u);
   return words.filter((word) => !/^(authorization:|bearer)$/i.test(word)).join("");
 }
 
 $("token").addEventListener("input", ({ target }) => {
-  // With other characters `fetch` throws, and a replica rejects very long headers. Both would look like an outage.
+  // `fetch` throws on other characters, and replicas reject very long headers. Both would look like an outage.
   const isValid = /^[!-~]{1,1000}$/.test(extractToken(target.value));
   target.setCustomValidity(isValid ? "" : "A token has 1 to 1,000 visible ASCII characters. Copy it again.");
 });
@@ -84,8 +84,8 @@ $("login").addEventListener("submit", (event) => {
   setText("message", "");
 });
 
-// The field has the counter's name, and is empty for the counter without a name. The name also stands after a # in the
-// page's address, so people can bookmark it.
+// The name field holds the counter's name, and is empty for the unnamed counter. The name is also kept in the URL
+// fragment, so that users can bookmark it.
 
 const withCounter = (path, name) => (name ? `${path}/${name}` : path);
 
@@ -102,7 +102,7 @@ $("name").addEventListener("input", async ({ target }) => {
   $("names").replaceChildren(...counters.map(({ name }) => new Option(name)));
 });
 
-// The state of the system
+// The system status
 
 function showStatus({ troubles, rates, pod, node, replicas, members, backup, epoch, controller }) {
   document.body.classList.remove("unreachable", "limited");
@@ -111,7 +111,7 @@ function showStatus({ troubles, rates, pod, node, replicas, members, backup, epo
   showRates(rates);
   $("replicas").replaceChildren(
     ...replicas.map((replica) => {
-      // The names of all pods begin in the same way.
+      // Drop the prefix that all pod names share.
       const name = replica.pod?.split("-").slice(-2).join("-") ?? "not known yet";
       return makeRow(name, replica.node ?? "–", replica.share === null ? "–" : `${Math.round(replica.share * 100)} %`);
     }),
@@ -133,7 +133,7 @@ function showStatus({ troubles, rates, pod, node, replicas, members, backup, epo
   setText("controller", controller ?? "not known");
 }
 
-// Shows why there is no status, and the field for a token.
+// Shows why the status request was refused, and shows the token field.
 function showRefusal() {
   const { unauthorized, forbidden } = login;
   if (!unauthorized && !forbidden.has("status")) return; // the token has just been replaced
@@ -200,7 +200,7 @@ async function poll() {
       }
       failures = 0;
     } catch {
-      // A single failure may come from a replica that has just stopped. The next connection reaches another one.
+      // A single failure may come from a replica that has just stopped, and the next poll will reach another replica.
       if (++failures > 1) {
         document.body.classList.add("unreachable");
         showState(["The counter does not answer. This page goes on asking."]);
@@ -209,7 +209,7 @@ async function poll() {
   }
 }
 
-// The button. An increment is repeated with the same key until there is an answer, so it counts once.
+// The button. An increment is retried with the same idempotency key until it gets a response, so it counts once.
 
 let isCounting = false;
 let lastClick = -Infinity;
@@ -219,7 +219,7 @@ async function increment(name, key) {
   if (response.status === 409) return "This click may have been counted, but its number is lost.";
   if (response.status >= 400 && response.status < 500) throw new Refusal(await readError(response));
   if (!response.ok) throw new Error(response.status);
-  login.forbidden.delete(withCounter("fetch", name)); // the client may have been given the right since
+  login.forbidden.delete(withCounter("fetch", name)); // the client may have been granted permission since
   return `Yours is ${formatNumber((await response.json()).value)}.`;
 }
 

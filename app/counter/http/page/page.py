@@ -8,8 +8,8 @@ import falcon
 
 _FOLDER = Path(__file__).parent
 
-# The browser only accepts the style and the script that have these hashes, and loads nothing from other servers
-# (https://www.w3.org/TR/CSP3/).
+# The Content Security Policy (https://www.w3.org/TR/CSP3/). The browser accepts only the style and the script with
+# these hashes, and loads nothing from other servers.
 _POLICY = (
     "default-src 'none'; style-src 'sha256-{}'; script-src 'sha256-{}'; connect-src 'self'; img-src data:; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
@@ -17,9 +17,9 @@ _POLICY = (
 
 
 class Page:
-    """One document with its style and script.
+    """The live page, served as one document with its style and script inlined.
 
-    If these were separate files, a browser could get the script of another version while the replicas are updated.
+    With separate files, a browser could get the script of another release during a rolling update.
     """
 
     def __init__(self) -> None:

@@ -36,7 +36,7 @@ def dependencies(store, replica, clients, stopping):
 
 @pytest.fixture
 def client(dependencies):
-    """A client of the app. It begins a request's work as the server does, but in the test's thread."""
+    """A test client for the app. It starts each request's work as the server does, but in the test's thread."""
     app = create_app(dependencies)
 
     def call_app(environ, start_response):

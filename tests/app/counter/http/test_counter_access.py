@@ -1,4 +1,4 @@
-"""Tokens and rights, with the real server on a port of this machine."""
+"""Tokens and permissions, tested with the real server on a local port."""
 
 import http.client
 import json
@@ -26,7 +26,8 @@ RIGHTS = {
     "reports": {"count": [], "read": ["*"]},
 }
 
-# By route: the status of each method that needs a token, for each of these tokens. All other methods need none.
+# RULES lists, for each route, the methods that need a token, with the expected status for each entry of TOKENS. Methods
+# that are not listed need no token.
 TOKENS = (None, "wrong", "other", "shop", "reports")
 COUNT = dict.fromkeys(["GET", "POST"], (401, 401, 403, 200, 403))
 READ = dict.fromkeys(["GET", "HEAD"], (401, 401, 403, 200, 200))
@@ -52,7 +53,7 @@ def clients():
 
 @pytest.fixture
 def dependencies(dependencies):
-    """The app's dependencies. Those that read or change counters note their calls."""
+    """The app's dependencies, with the calls that read or change counters wrapped in mocks."""
     replica = dependencies.replica
     replica.increment, replica.fetch = Mock(wraps=replica.increment), Mock(wraps=replica.fetch)
     replica.fetch_page = Mock(wraps=replica.fetch_page)
@@ -147,7 +148,7 @@ def test_refusal_names_client_and_counter_only(send):
 
 @pytest.mark.parametrize("headers", [{}, {"Idempotency_Key": "a"}])
 def test_earlier_requests_give_no_rights(send, headers):
-    """The server has a shortcut for requests that resemble the previous one on their connection."""
+    """The server has a fast path for requests that resemble the previous one on their connection."""
     requests = [
         ("orders", "shop", 200),
         ("other", "shop", 403),

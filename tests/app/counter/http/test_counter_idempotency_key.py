@@ -1,4 +1,4 @@
-"""Valid and invalid headers Idempotency-Key, and their normalized keys."""
+"""Validation and normalization of the Idempotency-Key header."""
 
 import json
 import re
@@ -16,7 +16,7 @@ PATTERN = DOCUMENT["components"]["parameters"]["key"]["schema"]["pattern"]
 
 @pytest.mark.parametrize("key", ["8e03978e-40d5-43dd-bc93-6894a57f9324", "a", "order:17_b.c", "x" * 64])
 def test_short_key_stays_unchanged(key):
-    """This must not change, because a key that an earlier release has counted must be found."""
+    """The normalization must never change, or keys that an earlier release has counted would not be found."""
     assert normalized_key(key) == normalized_key(f'"{key}"') == key
 
 

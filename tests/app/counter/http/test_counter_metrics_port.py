@@ -17,7 +17,7 @@ PATHS = ["healthz", "livez", "metrics", "version"]
 
 @pytest.fixture
 def client_server(dependencies, monkeypatch):
-    """A server for clients that does not run yet, and so seems to hang as soon as the timeout is short enough."""
+    """A client-facing server that is not running yet, so it appears to hang once a test shortens _HANG_TIMEOUT."""
     monkeypatch.setattr(server, "_HANG_TIMEOUT", 60.0)
     monkeypatch.setattr(server, "_DRAIN_TIME", 0.0)
     return Server(create_app(dependencies), listen(0), threading.Event())
@@ -25,7 +25,7 @@ def client_server(dependencies, monkeypatch):
 
 @pytest.fixture
 def get(dependencies, client_server, unused_port):
-    """Return a function that gets a path, and returns the status and the text of the answer."""
+    """Return a function that GETs a path, and returns the status code and the text of the response."""
 
     def get(path):
         answer = requests.get(f"http://127.0.0.1:{unused_port}/{path}", timeout=60)

@@ -40,7 +40,7 @@ def body(length, sent):
     return POST + b"Content-Length: " + length + b"\r\n\r\n" + sent
 
 
-# For each description, the bytes that are sent, and the status of each answer.
+# For each description, the bytes to send, and the expected status of each response.
 SERVED = {
     "empty lines before a request": (b"\r\n\r\n" + NEXT, 200),
     "two requests at once": (NEXT * 2, 200, 200),
@@ -91,7 +91,8 @@ REFUSED = {
     "one that is refused between two": (NEXT + b"no request\r\n\r\n" + NEXT, 200, 400),
     "half a request": (GET,),
 }
-# If a server parses these differently from a proxy in front, it may take a part of one request for another request.
+# If a server parses these requests differently than its proxy does, it may mistake part of one request for another
+# request (request smuggling).
 AMBIGUOUS = {
     "a body that is too large": (body(b"1000000", b"body"), 413),
     "a length of 5000 digits": (body(b"9" * 5000, b""), 400),
@@ -105,7 +106,7 @@ AMBIGUOUS = {
     "a chunk that is too large": (CHUNKS + b"fffffffffffffffff\r\n" + b"a" * 70_000, 413),
     "another coding": (POST + b"Transfer-Encoding: gzip, chunked\r\n\r\n" + NEXT, 501),
 }
-# A pattern that backtracks would need time that grows with the square of these requests' length.
+# A backtracking regular expression would take quadratic time on these requests.
 LONG = {
     "an address of digits": (target(b"a://" + b"1" * 15_000 + b" x"), 400),
     "an address of words": (target(b"http://" + b"a" * 7500 + b"://" + b"b" * 7500 + b" x"), 400),
@@ -166,7 +167,7 @@ def test_neither_answer_nor_log_quotes_a_header(connection, caplog, lines):
 
 
 def statuses(connection, sent):
-    """Send these bytes, and end the connection's sending side. Yield the status of each answer.
+    """Send these bytes, half-close the connection, and yield the status of each response.
 
     Fails if an error has no message.
     """

@@ -1,6 +1,6 @@
 """The document /openapi.json.
 
-`ValidatingClient` compares it with the answers in other tests, and so does tests/members/test_openapi.py.
+`ValidatingClient` validates the responses of other tests against it, and so does tests/members/test_openapi.py.
 """
 
 import re

@@ -1,4 +1,4 @@
-"""The HTTP server, on a port of this machine, with a small app."""
+"""The HTTP server, tested on a local port with a small app."""
 
 import http.client
 import json
@@ -46,7 +46,7 @@ class RunningServer:
     """A server in a thread of its own.
 
     Attributes:
-        slow_work: The futures for which requests of /slow wait, in their order.
+        slow_work: The futures that requests to /slow wait for, in order of arrival.
     """
 
     def __init__(self, listener=None):
@@ -98,13 +98,13 @@ class Client:
         self.connection.sendall("\r\n".join([*lines, "", ""]).encode() + body)
 
     def read_answer(self):
-        """Read the next answer."""
+        """Read the next response."""
         status = int(self._received.readline().split()[1])
         headers = http.client.parse_headers(self._received)
         return Answer(status, headers, self._received.read(int(headers["Content-Length"])))
 
     def status_and_body(self):
-        """Read the next answer, and return its status and body."""
+        """Read the next response, and return its status and body."""
         answer = self.read_answer()
         return answer.status, answer.body
 
@@ -197,7 +197,7 @@ def test_disconnected_client_does_not_affect_others(running, headers):
     running.wait_for_slow_requests(2)
     client._received.close()
     client.connection.close()
-    # Both are answered at once, like all increments of one batch.
+    # Both requests finish at the same moment, like the increments of one batch.
     running.server._loop.call_soon_threadsafe(lambda: [work.set_result(b"slow") for work in running.slow_work])
     assert other.status_and_body() == (200, b"slow")
 
@@ -313,7 +313,7 @@ def test_new_connection_is_served_after_drain_time(running, monkeypatch):
     client = running.connect()
     running.server.stop()
     wait_until(lambda: refuses_connections(running))
-    running.thread.join(0.1)  # it still runs, because a request may be on its way
+    running.thread.join(0.1)  # the server keeps running, because a request may be on its way
     client.send_request("/quick")
     assert client.status_and_body() == (200, b"quick")
 

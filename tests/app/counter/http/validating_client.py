@@ -1,4 +1,4 @@
-"""A test client that compares every answer with its description in /openapi.json."""
+"""A test client that validates every response against /openapi.json."""
 
 from falcon.testing import TestClient
 from openapi_schema_validator import OAS31Validator, validate
@@ -6,7 +6,7 @@ from openapi_schema_validator import OAS31Validator, validate
 
 class ValidatingClient(TestClient):
     def simulate_request(self, method, path, **options):
-        """Send a request. Fails the test if the answer, which may be an error, does not match its description."""
+        """Send a request. Fails the test if the response, even an error, does not match the OpenAPI document."""
         result = super().simulate_request(method, path, **options)
         document = super().simulate_request("GET", "/openapi.json").json
         paths = document["paths"]
@@ -30,7 +30,10 @@ def validate_answer(result, responses, shared_responses):
 
 
 def without_undeclared_fields(schema):
-    """Return a stricter schema. Clients must accept future fields, but they can use only those that are declared."""
+    """Return a schema that forbids undeclared fields.
+
+    The published schema must allow future fields, but every field that the server returns today must be declared.
+    """
     if not isinstance(schema, dict):
         return schema
     strict = {key: without_undeclared_fields(value) for key, value in schema.items()}

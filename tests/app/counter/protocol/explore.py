@@ -1,4 +1,4 @@
-"""Tries the protocol in many random orders of events, and then also without each of its rules (`make model`)."""
+"""Runs the protocol in many random schedules of events, first unchanged and then without each rule (`make model`)."""
 
 import argparse
 import itertools
@@ -19,7 +19,7 @@ _SCHEDULES_PER_JOB = 50
 
 
 def run_schedules(seed, first, rule=""):
-    """Try some orders of events. Returns the first failure, with the number of orders up to it, or None."""
+    """Run one job's schedules. Returns the first failure and how many schedules it took, or None if all pass."""
     logging.disable()
     with RULES[rule]() if rule else nullcontext():
         for number in range(first, first + _SCHEDULES_PER_JOB):

@@ -1,8 +1,8 @@
-"""Mutations of the protocol, each without one of its rules. The model must find what goes wrong then.
+"""Mutations that each remove one rule from the protocol. The model must detect a violation for each mutation.
 
-Three more rules have tests of their own. One matters only if a node's clock is behind (`test_counter_recovery.py`), and
-one only if three replicas share a transaction (`test_counter_counting.py`). That a read compares the receipt matters in
-too few orders of events (`test_counter_replica.py`).
+Three more rules have dedicated tests instead. One matters only if a node's clock is behind
+(`test_counter_recovery.py`), and one only if three replicas share a transaction (`test_counter_counting.py`). The third
+rule, that a read compares the receipt, matters in too few schedules (`test_counter_replica.py`).
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -58,7 +58,7 @@ def _replacing(owner: object, name: str, replacement: Callable) -> Mutation:
 
 
 def _with_other_views(change: Callable[[int, View, list[View]], tuple[int, View, list[View]]]) -> Mutation:
-    """Change the views by which a replica decides that no value is missing."""
+    """Alter the views that a replica uses to decide whether any value is missing."""
     return _replacing(recovery, "has_all_values", lambda original, *arguments: original(*change(*arguments)))
 
 
@@ -68,7 +68,7 @@ def _without_receipts(views: list[View]) -> list[View]:
 
 @contextmanager
 def _changing_batches() -> Iterator[None]:
-    """Send increments in doubt again together with those that have arrived since."""
+    """Retry increments in doubt in a new batch, together with the increments that have arrived since."""
     original = CountingLoop._count
 
     def count(self: CountingLoop, receipt: object) -> None:
@@ -97,7 +97,7 @@ def _resolve_batch_once(self: CountingLoop, batch: object) -> object:
 
 @contextmanager
 def _returning_before_update() -> Iterator[None]:
-    """Return values to clients before they are noted: only the watch notes them."""
+    """Return values to clients before storing them in the state, which then learns them only from the watch."""
     original, commit, open_commits = EpochState.update, counting.commit, []
 
     def update(self: EpochState, *arguments: object) -> None:
@@ -154,7 +154,7 @@ def _ignoring(field: str, *modules: object) -> Mutation:
 
 @contextmanager
 def _without_keys_over_limits() -> Iterator[None]:
-    """Compare only the keys of increments that are counted."""
+    """Compare result keys only for increments that are counted, and not for those over their limits."""
 
     def mutate(request: TxnRequest) -> TxnRequest:
         if _transaction_kind(request) != "commit":

@@ -1,4 +1,4 @@
-"""Cases that random orders of events seldom produce."""
+"""Cases that the model's random schedules seldom produce."""
 
 from unittest.mock import Mock
 

@@ -1,4 +1,4 @@
-"""Batches on their way from one replica to another, and connections that fail."""
+"""Sending batches from one replica to another, including connection failures."""
 
 import json
 import socket

@@ -1,4 +1,4 @@
-"""Cases that the model lacks: the time that passes, and epochs that begin at 1 again as only a replica is left."""
+"""Cases that the model does not cover: timeouts, and epoch numbers that restart at 1 when only a replica survives."""
 
 from aetcd.rpc import KeyValue
 
@@ -31,7 +31,7 @@ def test_recovery_waits_for_a_hanging_replica(store, clock, monkeypatch):
     receipts = ["w/quick", "w/hangs"]
     epoch = Epoch(2, 1, View(1, 1, at=70, living=frozenset(receipts)))
     store.put(keys.EPOCH, epoch.encode())
-    store.put(b"n/", b"9" * 5000)  # a person has made it invalid
+    store.put(b"n/", b"9" * 5000)  # an invalid total, as after a mistaken manual write
     replicas = []
     for total, receipt in enumerate(receipts, 41):
         state = EpochState(Cluster(store, store.cluster), Epoch(1, 1), own_receipts={receipt})

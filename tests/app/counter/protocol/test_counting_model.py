@@ -1,4 +1,4 @@
-"""Runs the protocol's real code in random orders of events. `make model` tries many more, and leaves out each rule."""
+"""Runs the real protocol code in random schedules. `make model` runs many more, and also removes each rule in turn."""
 
 import contextlib
 import logging
@@ -9,7 +9,7 @@ import pytest
 from tests.app.counter.protocol.mutations import RULES
 from tests.app.counter.protocol.world import KnownLimitError, ViolationError, run_schedule
 
-# The rules without which the model usually fails within a hundred orders. They show that the model works.
+# Removing one of these rules usually causes a violation within a hundred schedules, which shows that the model works.
 QUICKLY_MISSED_RULES = (
     "a commit compares the receipts",
     "a commit compares the totals",

@@ -1,9 +1,9 @@
-"""A model in which replicas run the protocol's real code on one etcd in memory, in a random order of events.
+"""A model in which replicas run the real protocol code against an in-memory etcd, in a random schedule of events.
 
-All code that calls etcd or another replica runs in a greenlet, which stops at each call. A call may be slow, get no
-answer, or be applied when its caller no longer waits for it. Leases end, replicas crash, hang or leave, and etcd loses
-its data and is restored from older ones, with or without the replicas. Meanwhile, the model notes which increments were
-really counted, and compares them with the values that clients receive.
+All code that calls etcd or another replica runs in a greenlet, which is suspended at each call. A call may be slow, get
+no response, or be applied after its caller has given up. Leases expire. Replicas crash, hang or shut down. etcd loses
+its data and is restored from an older state, and the replicas may be lost with it. Meanwhile, the model records which
+increments were really counted, and compares them with the values that clients receive.
 """
 
 import json
@@ -40,46 +40,47 @@ from member.seeding import write_epoch
 from service.epochs import Epoch, View, parse_epoch
 from tests.app.counter.in_memory_etcd import InMemoryEtcd, Snapshot
 
-# The increments of clients: a counter's name, by how much to raise it, an Idempotency-Key, and a limit.
+# The increments that clients send, as (counter name, by, Idempotency-Key, limit).
 INCREMENTS = [
     *[("a", 1, None, None), ("b", 2, None, None), ("a", 2, "1", None), ("a", 1, "2", None), ("a", 1, "3", None)],
     *[("a", 1, None, 6), ("b", 2, None, 5), ("a", 2, "4", 9), ("a", 2, "1", 4)],
 ]
 
-# The increments of clients that send the highest number that they have stored as `above`.
+# The increments of clients that set `above` to the highest number that they have stored.
 INCREMENTS_ABOVE = [("a", 1, None, None), ("a", 2, "5", None), ("a", 1, None, 8), ("b", 2, None, None)]
 
-# How often each event happens, in relation to the others. Each fault happens only in some of the orders.
+# The relative frequency of each event. Each fault is enabled in only some of the schedules.
 RATES = {"advance a call": 24, "take a step": 5, "increment": 3, "read": 2, "lose etcd": 3, "time out": 1}
 FAULTS = {"end a lease": 0.5, "forget a result": 0.2, "hang": 1, "crash": 1, "leave": 0.5, "go back": 0.2}
 FAULTS |= {"compact": 0.5, "lower a total": 1, "increment above": 2, "lose everything": 0.3}
 
 MAX_FINAL_STEPS = 3_000
 
-# The most transactions of all replicas, reads included, that an increment waits for beside a client whose increments
-# are all blocked. It waits for three batches of its replica: the present one, its own, and what remains of that. Each
-# of them may wait for two batches of each other replica, and a blocked batch takes three transactions.
+# The maximum number of transactions (by all replicas, including reads) that an increment may wait for while another
+# client sends only blocked increments. The increment waits for three batches of its replica: the current batch, its own
+# batch, and the rest of its own batch after blocking. Each of the three may wait for two batches from each of the two
+# other replicas, and a blocked batch takes three transactions.
 MAX_TRANSACTIONS_BESIDE_BLOCKED = 3 * (1 + 2 * 2) * 3
 
 START_TIME = 1_800_000_000  # Unix time
 
 INVALID_TOTAL = b"5,000"
 
-# The most fields of an encoded batch that releases without `above` accept.
+# Releases without `above` accept at most this many fields in an encoded batch.
 EARLIER_BATCH_FIELDS = 5
 
-# Few values are merged at once here, so that other events can happen in between.
+# Merge only a few values per transaction, so that other events can happen during a merge.
 MAX_MERGED_VALUES = 2
 
 _parse_epoch = lru_cache(parse_epoch)
 
 
 class ViolationError(Exception):
-    """The protocol has broken a promise."""
+    """The protocol has violated one of its guarantees."""
 
 
 class KnownLimitError(Exception):
-    """A value is missing, and no surviving replica has seen the receipt of the one that returned it.
+    """A value is missing, and no surviving replica has seen the receipt of the replica that returned the value.
 
     docs/internals.md describes this limit.
     """
@@ -100,7 +101,7 @@ class Call:
 
 
 class Process:
-    """A piece of a replica's work, and the call whose answer it waits for."""
+    """One task of a replica, running in a greenlet, and the call that the task is waiting for."""
 
     def __init__(self, world: "World", replica: "Replica", name: str, run: Callable[[], None]) -> None:
         self.replica = replica
@@ -119,7 +120,7 @@ class Process:
             del self.replica.processes[self.name]
 
     def stop(self) -> None:
-        """End the work where it is. Otherwise, Python never frees the greenlet and the world that it refers to."""
+        """Abort the task. Otherwise, Python never frees the greenlet and the world that it refers to."""
         self._greenlet.throw()
 
     def make_call(self, kind: str, perform: Callable[[], Any]) -> Any:
@@ -132,7 +133,7 @@ class Process:
 
 
 class TrackingLoop(CountingLoop):
-    """A counting loop that shows which increments are in its present batch."""
+    """A counting loop that exposes the increments of its current batch."""
 
     batch: list[PendingIncrement] = []  # noqa: RUF012
 
@@ -152,7 +153,7 @@ class Replica:
         self.processes: dict[str, Process] = {}
         self.is_alive = self.is_awake = True
         self.is_leaving = False
-        self.knows_above = world.rng.random() < 0.7  # else it is of an earlier release
+        self.knows_above = world.rng.random() < 0.7  # otherwise, it simulates an earlier release
         self.followed_state: EpochState | None = None
         self.largest_seen: Counter = Counter()  # the largest total of each counter, by count epoch
         self.address = f"192.0.2.{next(world.addresses)}:8081"
@@ -160,7 +161,7 @@ class Replica:
         self.joiner = EpochJoiner(self, self.address)
         self.counting_loop = TrackingLoop(self.joiner, self.inbox, self.send, self.pause, METRICS)
 
-    # etcd, as this replica reaches it
+    # The etcd client interface
 
     def transact(self, request: TxnRequest) -> Any:
         for name, total in assumed_totals(request).items():
@@ -173,7 +174,7 @@ class Replica:
     def grant_lease(self, seconds: int) -> int:
         return int(self.world.etcd.grant_lease(seconds))
 
-    # What else the protocol needs
+    # Other dependencies of the protocol
 
     def send(self, batch: Batch) -> Any:
         """Send a batch to a random replica, because any replica may be mistaken about which one is the committer."""
@@ -243,8 +244,8 @@ class Replica:
             raise ViolationError("a replica goes on from a smaller total than it has seen")
 
 
-# The increments that were really counted. The keys are a counter's name and the value, the values are by how much the
-# increment raised the counter, which increment it was, and the receipt with which it was counted.
+# The increments that were really counted, as a map from (counter name, value) to (the amount by which the total rose,
+# the increment's ID, the receipt with which it was counted).
 CountedIncrements = dict[tuple[str, int], tuple[int, IncrementId, str]]
 
 NOTHING: tuple[Snapshot, CountedIncrements] = Snapshot(1, {}, frozenset()), {}
@@ -252,7 +253,7 @@ NOTHING: tuple[Snapshot, CountedIncrements] = Snapshot(1, {}, frozenset()), {}
 
 @dataclass
 class EpochHistory:
-    """What happened in one epoch.
+    """The events of one epoch.
 
     Attributes:
         counted: The increments that were really counted.
@@ -303,14 +304,14 @@ def epoch_of(data: Snapshot) -> int:
 
 
 def assumed_totals(request: TxnRequest) -> dict[str, int]:
-    """Return the totals from which a commit goes on: for each counter, the one before its first batch."""
+    """Return the totals that a commit starts from: for each counter, the total before its first batch."""
     puts = [each.request_put for each in request.success if each.HasField("request_put")]
     batches = [receipts.previous_totals_in(put.value) for put in puts if put.key.startswith(keys.RECEIPT_PREFIX)]
     return {name: total for totals in reversed(batches) for name, total in totals.items()}
 
 
 class World:
-    """All replicas, etcd, and the checks of what must always be true."""
+    """All replicas, etcd, and the invariant checks."""
 
     def __init__(self, rng: random.Random, event_counts: Counter) -> None:
         self.rng = rng
@@ -323,14 +324,15 @@ class World:
         self.returned_values: dict[tuple[int, str, IncrementId], tuple[int, str]] = {}  # with the receipt
         self.largest_returned: dict[tuple[int, str], int] = {}
         self.returned_before: dict[IncrementId, dict[tuple[int, str], int]] = {}
-        self.highest_stored: Counter = Counter()  # by name, in whichever count epoch
+        self.highest_stored: Counter = Counter()  # by counter name, across all count epochs
         self.smallest_above: dict[IncrementId, int] = {}  # any request with a key may be the one that is counted
         self.count_epoch = 0  # the newest one in which clients could receive values
         self.has_lowered_total = False  # if a total was lowered, clients may receive values twice
         self.largest_totals: dict[tuple[int, str, int], int] = {}  # by count epoch, name and create_revision
-        # From which epoch and revision on `largest_seen` counts, by name. After a restore, revisions begin lower.
+        # By counter name, the epoch and revision from which `largest_seen` is tracked. The epoch is needed because a
+        # restore can lower the revision.
         self.seen_since: dict[str, tuple[int, int]] = {}
-        self.committer: Replica | None = None  # on which all replicas agree, if nothing fails any more
+        self.committer: Replica | None = None  # set only in the fault-free phase, when all replicas agree on it
         self.etcd = InMemoryEtcd()
         write_epoch(FakeStandaloneEtcd(self.etcd), Begin(1, "", "", 0, 0), 0)
         self.replicas = [Replica(self) for _ in range(rng.choice([2, 2, 3]))]
@@ -347,7 +349,7 @@ class World:
         return _parse_epoch(self.etcd.pairs[keys.EPOCH].value)
 
     def clock(self) -> float:
-        """Return the time. It passes only when all replicas that live and don't hang have merged."""
+        """Return the simulated time, which advances only after all live, non-hanging replicas have merged."""
         awake = [each for each in self.replicas if each.is_alive and each.is_awake]
         if all(each.has_merged(self.etcd.cluster) for each in awake):
             self.now += 20.0
@@ -363,7 +365,7 @@ class World:
 
     # What happens in etcd
 
-    # Mutations replace this, to leave out some comparisons.
+    # Mutations replace this function to drop some comparisons.
     mutate: Callable[[TxnRequest], TxnRequest] = staticmethod(lambda request: request)
 
     def apply(self, request: TxnRequest) -> Any:
@@ -393,13 +395,13 @@ class World:
         return response
 
     def _refuse_sometimes(self, batch_count: int) -> None:
-        """Refuse a commit: an older member accepts fewer operations at once, and a full one accepts none."""
+        """Randomly refuse a commit, as etcd does if it is full, or if an older member accepts fewer operations."""
         if batch_count and not self.committer and self.rng.random() < (0.01 if batch_count == 1 else 0.2):
             self.event_counts["refuse"] += 1
             raise EtcdRefusedError("too many operations, or no space")
 
     def _check_total(self, name: str, total: int, pair: KeyValue | None) -> None:
-        """Check the total from which a commit goes on. `pair` is the counter's key before the commit."""
+        """Check the total that a commit starts from. `pair` is the counter's etcd key before the commit."""
         current = int(pair.value) if pair else 0
         peak = self.largest_totals[self.epoch.count_epoch, name, pair.create_revision] if pair else 0
         if not current <= total <= peak:
@@ -408,7 +410,7 @@ class World:
             self._forget_seen(name)
 
     def _check_write_back(self, puts: dict[bytes, bytes], pairs: Any) -> None:
-        """Check the totals that a replica writes without a batch. `pairs` are etcd's keys before that."""
+        """Check the totals that a replica writes without a batch. `pairs` are etcd's keys before the write."""
         for key in (key for key in puts if key.startswith(keys.TOTAL_PREFIX)):
             self.event_counts["write back"] += 1
             pair, name = pairs.get(key), keys.counter_name(key)
@@ -422,10 +424,10 @@ class World:
             self.largest_totals[key] = max(total, self.largest_totals.get(key, 0))
 
     def _keep_largest_totals(self) -> None:
-        """Let restored keys reach the totals that their counters had before the loss.
+        """Allow each restored counter to reach the largest total that it had before the data loss.
 
-        A replica may remember a total of a key that was deleted and created again after the restored revision. The
-        restored key is older, so the replica takes both for the same key, and counts on from the larger total.
+        A replica may remember the total of a key that was deleted and recreated after the restored revision. The
+        restored key is older, so the replica treats both as the same key, and continues from the larger total.
         """
         for name in self._totals():
             counter = self.epoch.count_epoch, name
@@ -439,13 +441,13 @@ class World:
             replica.largest_seen = Counter({key: seen for key, seen in replica.largest_seen.items() if key[1] != name})
 
     def note_seen(self, state: EpochState, name: str, new: Total) -> None:
-        """Note that a replica has seen a total."""
+        """Record that a replica has seen a total."""
         replica, key = state.cluster._etcd, (state.epoch.count_epoch, name)
         if replica.followed_state is state and (state.epoch.number, new.last_seen) >= self.seen_since.get(name, (0, 0)):
             replica.largest_seen[key] = max(replica.largest_seen[key], new.value)
 
     def lower_total(self, name: str) -> None:
-        """Lower a total: a person overwrites it, or deletes it (the right way), or a member's data are damaged."""
+        """Lower a total by overwriting it, by deleting it (the supported way), or by damaging a member's data."""
         key, total = keys.total_key(name), self._totals().get(name, 0)
         if not total or self.epoch.restored_view is not None:
             return
@@ -485,7 +487,7 @@ class World:
             self.history.counted[value_key] = increase, increment.result_key or increment, receipt
 
     def _note_merging(self, puts: dict[bytes, bytes], before: Epoch, view_pairs: list[Any]) -> None:
-        """Note which lost increments a merge has recovered, and how the recovery has ended if it has."""
+        """Record which lost increments a merge has recovered, and the recovery's outcome if this write ends it."""
         merged_totals = {
             keys.counter_name(key): int(value) for key, value in puts.items() if key.startswith(keys.TOTAL_PREFIX)
         }
@@ -517,7 +519,7 @@ class World:
         return {keys.counter_name(key): int(value) for key, value in values if key.startswith(keys.TOTAL_PREFIX)}
 
     def lose_etcd(self, data: Snapshot, counted: CountedIncrements, *, back: bool = False) -> None:
-        """Restore etcd from older data. `back` is for a person who wants the older count."""
+        """Restore etcd from older data. `back` simulates an operator who deliberately rolls the count back."""
         self.now += 5.0  # a restore takes that long
         number = len(self.histories)
         self.histories.append(EpochHistory(dict(counted)))
@@ -536,14 +538,14 @@ class World:
                 call.answer = self.pick([call.answer, (None, EtcdUnavailableError("the connection was lost"))])
 
     def lose_everything(self) -> None:
-        """Lose etcd, all replicas and the record. The next deployment has nothing, or old copies of all volumes."""
+        """Lose etcd, all replicas and the record. The next deployment starts empty, or from old volume copies."""
         data, counted = self.pick([NOTHING, self.pick(self._all_states() or [NOTHING])])
         for replica in self.replicas:
             replica.is_alive = False
         self.replicas += [Replica(self), Replica(self)]
         self.calls.clear()
         self.seen_since.clear()
-        del self.histories[epoch_of(data) + 1 :]  # so the numbers of later epochs are used again
+        del self.histories[epoch_of(data) + 1 :]  # later epoch numbers will be reused
         self.lose_etcd(data, counted)
 
     def _all_states(self) -> list[tuple[Snapshot, CountedIncrements]]:
@@ -597,7 +599,7 @@ class World:
     # What may happen next
 
     def advance_call(self) -> None:
-        """Let a call or its answer arrive. If it is slow, the caller may no longer wait for it."""
+        """Deliver a call or its response. If the call is slow, the caller may have given up already."""
         candidates = [self.pick(self.calls) for _ in range(3)]
         self._advance(min(candidates, key=lambda call: call.is_slow or call.process.call is not call))
 
@@ -605,7 +607,7 @@ class World:
         if call.answer is None:
             try:
                 answer = call.perform()
-                if isinstance(answer, Future):  # another replica has to count this
+                if isinstance(answer, Future):  # the call waits for another replica to count the batch
                     answer.add_done_callback(partial(self._receive_answer, call))
                     self.calls.remove(call)
                     return
@@ -646,7 +648,7 @@ class World:
             replica.is_leaving, replica.is_alive = True, event == "leave"
             self.replicas.append(Replica(self))
         elif event == "time out" and replica.processes and replica.is_alive:
-            process = self.pick([*replica.processes.values()])  # its call is still on its way
+            process = self.pick([*replica.processes.values()])  # the timed-out call stays in flight
             process.resume(None, EtcdUnavailableError("timed out"))
         elif event == "compact":
             self.etcd.compact()
@@ -709,7 +711,7 @@ class World:
             return
         for each in ("increment", "take a step", "read"):
             self.do_event(each, replica)
-        # This replica is slow at the end, and some clients give up.
+        # This replica stalls just before the loss, and some of its clients give up.
         was_awake, replica.is_awake = replica.is_awake, False
         for increment in replica.counting_loop.batch:
             if self.rng.random() < 0.5:
@@ -725,7 +727,7 @@ class World:
         self.lose_etcd(*self.pick(chosen), back=event == "go back")
 
     def finish(self) -> None:
-        """Let all work end, without more faults. Raises ViolationError if it does not end."""
+        """Run all remaining work without further faults. Raises ViolationError if the work never finishes."""
         for replica in self.replicas:
             replica.is_awake = True
         for _ in range(MAX_FINAL_STEPS):
@@ -744,7 +746,7 @@ class World:
         raise ViolationError("the replicas' work does not end")
 
     def lower_total_and_restart_replicas(self) -> None:
-        """Have a person write a smaller total, and then replace the replicas one by one. The total must survive."""
+        """Overwrite a total with a smaller one, and replace the replicas one by one. The larger total must survive."""
         self._catch_up()
         total = self._totals().get("a", 0)
         if not total:
@@ -760,7 +762,7 @@ class World:
             raise ViolationError("new replicas go on from a smaller total")
 
     def delete_counter_and_repeat_keys(self) -> None:
-        """Have a person delete a counter, and clients repeat its keys. These must not get their old values."""
+        """Delete a counter, and retry its idempotency keys. The retries must not get their old values."""
         self.has_lowered_total = True
         self.etcd.delete(keys.total_key("a"))
         self._forget_seen("a")
@@ -775,12 +777,12 @@ class World:
                     raise ViolationError("a key of a deleted counter gets its old value")
 
     def count_beside_blocked_client(self) -> None:
-        """Have one client send blocked increments to all replicas without a pause. Another one must not wait long."""
-        self.has_lowered_total = True  # a person writes into etcd
+        """Flood all replicas with blocked increments from one client. Another client must not wait long."""
+        self.has_lowered_total = True  # this scenario writes directly to etcd
         self.etcd.put(keys.total_key("old"), b"1")
         self.etcd.put(keys.total_key("invalid"), INVALID_TOTAL)
         name = self.pick(["old", "deleted", "invalid", "sold-out"])
-        limit = 0 if name == "sold-out" else None  # it blocks nothing, but its key is in one batch after the other
+        limit = 0 if name == "sold-out" else None  # never blocks a batch, but reuses its keys in consecutive batches
         result_keys = [keys.result_key(name, str(number)) for number in range(self.pick([1, 8]))]
         for key in result_keys if name in ("old", "deleted") else ():
             self.etcd.put(key, b"1")
@@ -797,13 +799,13 @@ class World:
                     if len(replica.inbox) < 8:
                         replica.inbox.add(PendingIncrement(name, 1, self.pick(result_keys), limit))
                     self.start(replica, "step", replica.step)
-                for call in [*self.calls]:  # all are equally fast, or a slow one could wait for any number of others
+                for call in [*self.calls]:  # advance all calls equally, or a slow call could wait without bound
                     self._advance(call)
             if not isinstance(increment.outcome, int):
                 raise ViolationError("an increment beside blocked ones gets no value")
 
     def _catch_up(self) -> None:
-        """Let all replicas see all changes, and finish the work that these cause."""
+        """Deliver all changes to all replicas, and finish the resulting work."""
         self.finish()
         for replica in [each for each in self.replicas if each.is_alive]:
             while replica.joiner.epoch_state.watched_revision < self.etcd.revision:
@@ -821,7 +823,7 @@ class World:
 
 
 def run_schedule(seed: str, event_counts: Counter) -> None:
-    """Let events happen in a random order, and then all work end. Raises ViolationError or KnownLimitError."""
+    """Run a random schedule of events, and then finish all work. Raises ViolationError or KnownLimitError."""
     rng = random.Random(seed)
     world = World(rng, event_counts)
     rates = RATES | {fault: rate for fault, rate in FAULTS.items() if rng.random() < 0.3}

@@ -1,4 +1,4 @@
-"""The whole answer of `/status`, with a fake controller and backup."""
+"""The complete response of `/status`, with a fake controller and a fake backup service."""
 
 import json
 from dataclasses import replace
@@ -24,7 +24,7 @@ class FakeStatus:
 
 @pytest.fixture
 def reader_of(replica, unused_ports):
-    """A function that returns a StatusReader, given the URL of the controller and backup.
+    """A function that returns a StatusReader, given one URL for both the controller and the backup service.
 
     etcd's only member does not answer.
     """

@@ -206,7 +206,7 @@ def test_increment_without_value_returns_its_outcome(
 def test_full_etcd_returns_503_with_reason(client, store, replica):
     assert values(client, "/increment") == [1]
     store.is_full = replica.is_etcd_full = True
-    for _ in range(2):  # the outcome of the first one is unknown
+    for _ in range(2):  # the first request's outcome is unknown, and the second is not counted
         result = client.simulate_get("/increment")
         assert result.status_code == 503
         assert "no room in its database" in result.json["message"]

@@ -1,4 +1,4 @@
-"""The page's source. tests/e2e/test_page.py uses the page in a browser."""
+"""Tests of the live page's source. tests/e2e/test_page.py tests the page in a browser."""
 
 import base64
 import hashlib
@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 
-# The parts of a browser that the page's script needs. Its first request gets no answer, and its second one an error.
+# Stubs for the browser APIs that the page's script uses. The first increment gets no response, and the second a 503.
 BROWSER = """
 const keys = [];
 const anything = new Proxy(() => anything, { get: () => anything });
