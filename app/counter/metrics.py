@@ -22,6 +22,11 @@ _REFUSALS = ("no_token", "unknown_token", "not_allowed")
 _BATCH_SIZE_BUCKETS = (1, 2, 5, 10, 20, 50, 100, 200, 500, 1000)
 
 
+def failure_label(failure: Enum) -> str:
+    """Return the `outcome` label of an IncrementFailure. INVALID_TOTAL is `spoilt`, which alerts match on."""
+    return "spoilt" if failure.name == "INVALID_TOTAL" else failure.name.lower()
+
+
 class Metrics:
     """The metrics of one replica. Safe for use by many threads."""
 
@@ -99,7 +104,7 @@ class Metrics:
             if client:
                 self._increments_by_client[client].inc()
         else:
-            label = outcome.name.lower() if isinstance(outcome, Enum) else "over_limit"
+            label = failure_label(outcome) if isinstance(outcome, Enum) else "over_limit"
         self._increments[label].inc()
 
     def room_taken(self, client: str) -> None:

@@ -1,6 +1,6 @@
 import pytest
 
-from counter.metrics import Metrics
+from counter.metrics import Metrics, failure_label
 from counter.protocol.commit import OverLimit
 from counter.protocol.inbox import IncrementFailure
 
@@ -26,7 +26,8 @@ def test_counters_share_one_route_as_do_unknown_paths(metrics):
     [
         (17, "counted"),
         (OverLimit(17), "over_limit"),
-        *((outcome, outcome.name.lower()) for outcome in IncrementFailure),
+        (IncrementFailure.INVALID_TOTAL, "spoilt"),
+        *((outcome, failure_label(outcome)) for outcome in IncrementFailure),
     ],
 )
 def test_increments_are_counted_by_outcome(metrics, outcome, label):

@@ -288,7 +288,7 @@ def test_invalid_total_stops_only_its_own_counter(start, store, caplog, total):
     with store.lock:
         increments = [replica.increment(name) for name in "abab"]
     outcomes = [increment.result() for increment in increments]
-    assert outcomes == [IncrementFailure.INVALID_TOTAL, 1, IncrementFailure.SPOILT, 2]
+    assert outcomes == [IncrementFailure.INVALID_TOTAL, 1, IncrementFailure.INVALID_TOTAL, 2]
     assert f"'a' can't be raised: its total in etcd is {total!r}" in caplog.text
     wait_until(lambda: replica.epoch_state.invalid_totals == {"a"})
     store.put(total_key("a"), b"1000")

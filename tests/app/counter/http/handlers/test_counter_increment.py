@@ -1,5 +1,6 @@
 import pytest
 
+from counter.metrics import failure_label
 from counter.protocol.inbox import IncrementFailure, PendingIncrement
 from etcd import keys
 
@@ -200,7 +201,7 @@ def test_increment_without_value_returns_its_outcome(
     assert words in result.json["message"]
     assert result.json["outcome"] == ("unknown" if outcome is IncrementFailure.UNKNOWN else "not_counted")
     counted = dependencies.metrics.registry.get_sample_value
-    assert counted("counter_increments_total", {"outcome": outcome.name.lower()}) == 1
+    assert counted("counter_increments_total", {"outcome": failure_label(outcome)}) == 1
 
 
 def test_full_etcd_returns_503_with_reason(client, store, replica):
