@@ -39,7 +39,7 @@ def main() -> int:
     parser = new_parser("counter", __doc__, Settings)
     # Earlier releases ignore COUNTER_CLIENTS, so they would serve everybody without a token. Passing this option
     # prevents that, because they don't know the option and refuse to start.
-    parser.add_argument("--require-tokens", action="store_true", help="don't start without COUNTER_CLIENTS")
+    parser.add_argument("--require-tokens", action="store_true", help="refuse to start unless COUNTER_CLIENTS is set")
     arguments = parser.parse_args()
     try:
         config = read_settings(Settings, os.environ)

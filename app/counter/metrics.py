@@ -36,11 +36,14 @@ class Metrics:
         Info("counter_build", "Versions of the replica's software.", registry=registry).info(dict(versions or {}))
 
         requests = Counter(
-            "counter_http_requests", "Requests that were answered.", ["route", "code"], registry=registry
+            "counter_http_requests",
+            "HTTP requests handled, by route and status code.",
+            ["route", "code"],
+            registry=registry,
         )
         durations = Histogram(
             "counter_http_request_duration_seconds",
-            "Time from the end of a request to its answer.",
+            "Time from receiving a complete request until its response is ready.",
             ["route"],
             buckets=_DURATION_BUCKETS,
             registry=registry,
@@ -64,24 +67,27 @@ class Metrics:
         self._increments_by_client = {client: by_client.labels(client) for client in clients}
         additions = Counter(
             "counter_client_additions",
-            "Increments that took room, because their key or counter was new, by client.",
+            "Increments that used capacity by adding an idempotency key or a counter, by client.",
             ["client"],
             registry=registry,
         )
         self._additions_by_client = {client: additions.labels(client) for client in clients}
         refusals = Counter(
-            "counter_refusals", "Requests without a valid token or a right, by reason.", ["reason"], registry=registry
+            "counter_refusals",
+            "Requests refused for lack of a valid token or of permission, by reason.",
+            ["reason"],
+            registry=registry,
         )
         self._refusals = {reason: refusals.labels(reason) for reason in _REFUSALS}
         self.batches = Histogram(
             "counter_batch_increments",
-            "Increments of a batch of this replica. A transaction may count several batches.",
+            "Increments per batch of this replica. One transaction may count several batches.",
             buckets=_BATCH_SIZE_BUCKETS,
             registry=registry,
         )
         self.doubts = Counter("counter_doubts", "Batches whose outcome was unknown at first.", registry=registry)
         self.doubts_resolved = Counter(
-            "counter_doubts_resolved", "Batches whose unknown outcome was found out later.", registry=registry
+            "counter_doubts_resolved", "Batches whose unknown outcome was resolved later.", registry=registry
         )
 
     def add_gauge(self, name: str, description: str, value: Callable[[], float]) -> None:

@@ -91,10 +91,12 @@ class Replica:
         metrics.add_gauge("counter_epoch", "The count epoch, or 0 if it is not known yet.", lambda: self.count_epoch)
         metrics.add_gauge("counter_shard_owned", "Whether this replica can count: 1 or 0.", lambda: self.has_receipt)
         metrics.add_gauge(
-            "counter_waiting_increments", "Increments that are in no batch yet.", lambda: len(self._inbox)
+            "counter_waiting_increments", "Increments that are waiting for a batch.", lambda: len(self._inbox)
         )
         metrics.add_gauge(
-            "counter_room_used_ratio", "How full the room for keys and counters is.", lambda: self.room.used_share
+            "counter_room_used_ratio",
+            "Fraction of the capacity for idempotency keys and counters that is in use.",
+            lambda: self.room.used_share,
         )
         targets = {
             "count": self._count_until_stopped,
@@ -202,10 +204,10 @@ class Replica:
                     self._wait_before_retry()
                 commit_duration = time.monotonic() - began
         except _StoppedError:
-            _log.warning("stopped while etcd did not answer")
+            _log.warning("stopped with unfinished work, because etcd did not answer in time")
             return
         if (receipt := self._counting_loop.receipt) is not None:
-            self._attempt("give the receipt back", self._etcd.revoke_lease, receipt.lease)
+            self._attempt("release the receipt", self._etcd.revoke_lease, receipt.lease)
 
     def _is_done(self) -> bool:
         return self._stop_now.is_set() or (self._stopping.is_set() and len(self._inbox) == 0)
@@ -238,9 +240,9 @@ class Replica:
         interval = _KEEPALIVE_INTERVAL
         while not self._stop_now.wait(interval):
             receipt = self._counting_loop.receipt
-            is_kept = receipt is None or self._attempt("keep the receipt", self._etcd.keep_alive, receipt.lease)
+            is_kept = receipt is None or self._attempt("renew the lease", self._etcd.keep_alive, receipt.lease)
             interval = _KEEPALIVE_INTERVAL if is_kept else _RECEIPT_CHECK_INTERVAL
-            self._attempt("check how full etcd is", self._check_database_size)
+            self._attempt("check etcd's database size", self._check_database_size)
 
     def _time_out_clients(self) -> None:
         """Settle increments that have timed out, so that clients get a response even if etcd does not answer."""

@@ -49,13 +49,13 @@ class Room:
         self.used_share = in_use / self._size
         if self.is_full and not was_full:
             _log.warning(
-                "new keys and counters are refused: etcd's database has %d bytes, and that is more than %d. "
-                "docs/alerts.md#roomfillsup says how to get room back",
+                "new keys and counters are refused: etcd's database uses %d bytes, which exceeds the capacity of %d. "
+                "See docs/alerts.md#roomfillsup for how to free capacity",
                 in_use,
                 self._size,
             )
         elif was_full and not self.is_full:
-            _log.warning("new keys and counters are accepted again: etcd's database has %d bytes", in_use)
+            _log.warning("new keys and counters are accepted again: etcd's database uses %d bytes", in_use)
 
     def admits(self, client: str) -> bool:
         """Return whether a client may add a key or a counter now.

@@ -16,7 +16,7 @@ class Settings(EtcdSettings):
 
     node: str = variable("MY_NODE_NAME", parse_nonblank, "the name of the node that the pod runs on")
     namespace: str = variable("MY_POD_NAMESPACE", parse_nonblank, "the namespace of the pod")
-    listen_ip: str = variable("LISTEN_IP", str, "the address to serve on (default: all of this machine)", "")
+    listen_ip: str = variable("LISTEN_IP", str, "the IP address to listen on (default: all addresses)", "")
     listen_fd: int = variable(
         "LISTEN_FD",
         whole_number(),
@@ -24,38 +24,38 @@ class Settings(EtcdSettings):
         "0",
     )
     peer_port: int = variable(
-        "PEER_PORT", parse_port, "the TCP port for the batches of other replicas (default: 8081)", "8081"
+        "PEER_PORT", parse_port, "the TCP port that receives batches from other replicas (default: 8081)", "8081"
     )
     clients: str = variable(
         "COUNTER_CLIENTS",
         str,
-        "the clients, as JSON in the form of the config's `clients` (default: no token is needed)",
+        "the clients, as JSON in the same format as the config key `clients` (default: no token is needed)",
         "",
     )
     loopback_port: int = variable(
         "LOOPBACK_PORT",
         whole_number(0, 65535),
-        "a TCP port of 127.0.0.1 that serves /status and /fetch without a token (default: none)",
+        "a TCP port on 127.0.0.1 that serves /status and /fetch without a token (default: none)",
         "0",
     )
     controller_status_url: str = variable(
         "CONTROLLER_STATUS_URL",
         parse_url,
-        "the URL of the controller's status, like http://etcd-controller:8082 (default: none)",
+        "the controller's status URL, like http://etcd-controller:8082 (default: none)",
         "",
     )
     backup_status_url: str = variable(
         "BACKUP_STATUS_URL",
         parse_url,
-        "the URL of backup's status, like http://etcd-backup:8082 (default: there is no backup)",
+        "the backup service's status URL, like http://etcd-backup:8082 (default: no backup service)",
         "",
     )
     max_database_bytes: int = variable(
         "DATABASE_ROOM",
         whole_number(1),
-        f"bytes of etcd's database in use above which new keys and counters are rejected (default: {_DEFAULT_ROOM})",
+        f"reject new keys and counters when etcd's database uses more than this many bytes (default: {_DEFAULT_ROOM})",
         str(_DEFAULT_ROOM),
     )
     key_retention: int = variable(
-        "KEY_RETENTION", whole_number(1), "seconds for which an Idempotency-Key is known (default: 86400)", "86400"
+        "KEY_RETENTION", whole_number(1), "seconds for which an Idempotency-Key is remembered (default: 86400)", "86400"
     )

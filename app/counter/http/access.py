@@ -118,7 +118,7 @@ def parse_clients(text: str) -> Clients:
     except (ValueError, TypeError, KeyError, AttributeError):
         raise ValueError("is not a JSON object of clients, each with the lists `tokens`, `count` and `read`") from None
     if not by_hash or not all(map(_HASH.fullmatch, by_hash)):
-        raise ValueError("must have at least one token, and each as `sha256:` and 64 hexadecimal digits")
+        raise ValueError("must have at least one token hash, and each must be `sha256:` and 64 hexadecimal digits")
     return Clients(by_hash)
 
 

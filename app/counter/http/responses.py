@@ -37,7 +37,7 @@ def result(work: Any) -> Any:  # noqa: ANN401  # each path has its own type
             description="etcd, which keeps the count, does not answer. Please try again."
         ) from None
     except EtcdRefusedError as error:
-        _log.error("the count can't be read: %s", error)
+        _log.error("can't read the count: %s", error)
         raise falcon.HTTPServiceUnavailable(
             description="etcd, which keeps the count, has no answer that can be used. The server's log has the reason."
         ) from None

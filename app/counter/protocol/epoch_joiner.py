@@ -61,7 +61,7 @@ class EpochJoiner:
         """
         response = self._etcd.read(RangeRequest(key=keys.EPOCH))
         if not response.kvs:
-            raise EtcdUnavailableError("etcd has no key `epoch` yet: it gets one when an epoch begins")
+            raise EtcdUnavailableError("etcd has no `epoch` key yet, because no epoch has begun")
         stored_epoch = response.kvs[0].value
         cluster, epoch = Cluster(self._etcd, response.header.cluster_id), keys.epoch_in(stored_epoch)
         if epoch.format_1:

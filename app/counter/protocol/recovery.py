@@ -119,7 +119,7 @@ class Recovery:
             if is_complete:
                 _log.warning("count recovered: no value is missing")
             else:
-                _log.warning("count recovered: the last values may be missing, and may be returned again")
+                _log.warning("count recovered: the last increments may be lost, so duplicate values are possible")
 
     def _write(self, compare: Sequence[Compare], operations: Sequence[RequestOp]) -> bool:
         """Write if the recovery is still in progress and the comparisons hold. Returns whether the write happened."""

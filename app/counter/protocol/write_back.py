@@ -50,7 +50,8 @@ def _write_back(state: EpochState, receipt: OwnReceipt, name: str) -> bool:
     if not state.cluster.transact(TxnRequest(compare=compare, success=[put(key, b"%d" % known.value)])).succeeded:
         return False
     _log.warning(
-        "total written back: etcd had %d for the counter %r, which has had %d. To lower a counter, delete it first",
+        "total written back: etcd had %d for the counter %r, which had already reached %d. "
+        "To lower a counter, delete it first",
         stored.value,
         name,
         known.value,

@@ -24,14 +24,14 @@ _CERTIFICATE_NOTICE = 90 * 24 * 60 * 60
 def of_members(members: Sequence[MemberStatus], *, has_quorum: bool) -> Iterator[str]:
     """Report the members that don't vote. `has_quorum` says whether this replica could read the count from etcd."""
     if not has_quorum:
-        yield "This replica counts nothing: etcd does not answer, is full, or is still being restored."
-        yield "If this lasts, `kubectl logs deployment/etcd-controller` says how to repair etcd."
+        yield "This replica can't count: etcd does not answer, is full, or is still being restored."
+        yield "If this persists, `kubectl logs deployment/etcd-controller` says how to repair etcd."
         yield "Don't restart the replicas until then, because they remember the count."
     not_voting = [member for member in members if not member.votes]
     unreachable = [member for member in not_voting if member.votes is None]
     # A quorum means that most members vote. If half or more seem not to, this replica just can't reach some of them.
     if has_quorum and unreachable and 2 * len(not_voting) >= len(members):
-        yield "This replica gets no answer from etcd's members, so it can't tell how many of them vote."
+        yield "This replica gets no answer from the etcd members, so it can't tell how many of them vote."
     elif not_voting:
         names = ", ".join(member.name for member in not_voting)
         verb = "is" if len(not_voting) == 1 else "are"
@@ -49,9 +49,9 @@ def of_counters(invalid_totals: Collection[str]) -> Iterator[str]:
 def of_room(used_share: float) -> Iterator[str]:
     """Report if the capacity for idempotency keys and counters is used up, or nearly so."""
     if used_share > _MAX_ROOM_SHARE:
-        consequence = "so new ones get 429" if used_share > 1 else "and at 100 % new ones get 429"
-        yield f"The room for keys and counters is {100 * used_share:.0f} % full, {consequence}."
-        yield "docs/alerts.md#roomfillsup says how to find the client, and how to get room back."
+        consequence = "Requests that add more get 429" if used_share > 1 else "At 100 %, requests that add more get 429"
+        yield f"Idempotency keys and counters use {100 * used_share:.0f} % of their capacity. {consequence}."
+        yield "docs/alerts.md#roomfillsup says how to find the responsible client, and how to free capacity."
 
 
 def of_certificates(authority_end: float, ends: Mapping[str, float], now: float) -> Iterator[str]:
@@ -61,14 +61,14 @@ def of_certificates(authority_end: float, ends: Mapping[str, float], now: float)
     """
     ending = {owner: end for owner, end in ends.items() if end < now + _CERTIFICATE_NOTICE}
     if expired := [owner for owner, end in ending.items() if end < now]:
-        yield f"Certificates have expired: those of {', '.join(expired)}."
-        yield "Run `pulumi up`, and restart no pod until then, because it could not connect again."
+        yield f"Certificates have expired for {', '.join(expired)}."
+        yield "Run `pulumi up`. Don't restart any pod until then, because a restarted pod could not reconnect."
     elif authority_end < now + _CERTIFICATE_NOTICE:
-        yield f"The certificate authority expires on {_day(authority_end)}. Replace it before that."
-        yield "Run the three `pulumi up` in docs/security.md#certificates."
+        yield f"The CA certificate expires on {_day(authority_end)}. Replace the CA before then."
+        yield "Run `pulumi up` three times, as described in docs/security.md#certificates."
     elif ending:
-        yield f"Certificates expire from {_day(min(ending.values()))} on: those of {', '.join(ending)}."
-        yield "Run `pulumi up` before that."
+        yield f"Certificates expire soon for {', '.join(ending)}. The first expires on {_day(min(ending.values()))}."
+        yield "Run `pulumi up` before then."
 
 
 def _day(timestamp: float) -> str:
@@ -87,12 +87,15 @@ def of_backup(status: Mapping[str, Any]) -> Iterator[str]:
     If all members and replicas were lost now, the changes that the journal lacks would be lost, too.
     """
     if not status:
-        yield "Backup does not answer: `kubectl describe pod --selector=app.kubernetes.io/name=etcd-backup` says why."
+        yield (
+            "The backup service does not answer: "
+            "`kubectl describe pod --selector=app.kubernetes.io/name=etcd-backup` says why."
+        )
     elif status.get("problem"):
-        yield f"Backup's journal is interrupted: {str(status['problem']).rstrip('.')}."
+        yield f"The backup journal is interrupted: {str(status['problem']).rstrip('.')}."
     elif (status.get("log_lag") or 0) > _MAX_LAG:
-        yield f"Backup's journal is more than {_MAX_LAG:.0f} seconds behind."
-        yield "If this lasts, see `kubectl logs deployment/etcd-backup`."
+        yield f"The backup journal is more than {_MAX_LAG:.0f} seconds behind."
+        yield "If this persists, see `kubectl logs deployment/etcd-backup`."
 
 
 def of_bucket(offsite: Mapping[str, Any] | None) -> Iterator[str]:
@@ -104,7 +107,7 @@ def of_bucket(offsite: Mapping[str, Any] | None) -> Iterator[str]:
         return
     age, problem = offsite["age"], offsite["problem"]
     if problem or (age or 0) > _MAX_OFFSITE_AGE:
-        state = "has not been updated since backup started" if age is None else f"is {_duration(age)} old"
+        state = "has not been updated since the backup service started" if age is None else f"is {_duration(age)} old"
         reason = str(problem).rstrip(".") if problem else "uploads are slow. See `kubectl logs deployment/etcd-backup`"
         yield f"The copy in the bucket {state}: {reason}."
 

@@ -74,7 +74,7 @@ class StatusReader:
         controller = _result_before(deadline, controller_future) or {}
         backup = _result_before(deadline, backup_future) or {}
         expiries = {owner: _result_before(deadline, future) for owner, future in expiry_futures.items()}
-        expiries |= {"the controller": controller.get(_EXPIRY_FIELD), "backup": backup.get(_EXPIRY_FIELD)}
+        expiries |= {"the controller": controller.get(_EXPIRY_FIELD), "the backup service": backup.get(_EXPIRY_FIELD)}
         troubles = [
             *self._certificate_problems(expiries),
             *problems.of_members(members, has_quorum=totals is not None),

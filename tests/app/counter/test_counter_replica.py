@@ -254,7 +254,7 @@ def test_receipts_without_lease_are_not_remembered(start, store, monkeypatch):
     store.expire(receipt.lease)
     wait_until(lambda: refuse_lease.call_count > 5)
     assert replica.epoch_state.own_receipts == {receipt.key}, (
-        "a recovery writes these receipts to etcd, so there must not be more and more of them"
+        "a recovery writes these receipts to etcd, so the set must not grow without bound"
     )
 
 
@@ -289,7 +289,7 @@ def test_invalid_total_stops_only_its_own_counter(start, store, caplog, total):
         increments = [replica.increment(name) for name in "abab"]
     outcomes = [increment.result() for increment in increments]
     assert outcomes == [IncrementFailure.INVALID_TOTAL, 1, IncrementFailure.INVALID_TOTAL, 2]
-    assert f"'a' can't be raised: its total in etcd is {total!r}" in caplog.text
+    assert f"can't increment the counter 'a': its total in etcd is {total!r}" in caplog.text
     wait_until(lambda: replica.epoch_state.invalid_totals == {"a"})
     store.put(total_key("a"), b"1000")
     assert value_of(replica.increment("a")) == 1001

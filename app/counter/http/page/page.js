@@ -203,7 +203,7 @@ async function poll() {
       // A single failure may come from a replica that has just stopped, and the next poll will reach another replica.
       if (++failures > 1) {
         document.body.classList.add("unreachable");
-        showState(["The counter does not answer. This page goes on asking."]);
+        showState(["The counter does not answer. This page keeps retrying."]);
       }
     }
   }
@@ -235,8 +235,8 @@ async function submitIncrement(name) {
         setText("message", `${refusalText}: ${error.message}`);
         isCounting = false;
       } else {
-        refusalText = "This click may have been counted, but its repeat was refused";
-        setText("message", "No answer yet. Asking again: it is counted once.");
+        refusalText = "This click may have been counted, but its retry was refused";
+        setText("message", "No response yet. Retrying. The click will be counted only once.");
         await sleep(INTERVAL);
       }
     }

@@ -151,7 +151,7 @@ def test_pipelined_requests_are_answered_in_order(running):
     assert [answer.status for answer in answers] == [200] * 501 + [404, 200]
     assert answers[0].body == b"slow"
     assert len({answer.headers["X-Request-Id"] for answer in answers}) == 503, (
-        "each of the equal requests is answered by itself"
+        "identical requests each get their own response"
     )
 
 

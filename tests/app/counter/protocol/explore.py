@@ -34,8 +34,10 @@ def run_schedules(seed, first, rule=""):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests.app.counter.protocol.explore", description=__doc__)
-    parser.add_argument("--schedules", type=int, default=200_000, help="how many orders to try (default: %(default)s)")
-    parser.add_argument("--seed", default=str(random.randrange(10**6)), help="repeats the schedules of an earlier run")
+    parser.add_argument(
+        "--schedules", type=int, default=200_000, help="number of schedules to run (default: %(default)s)"
+    )
+    parser.add_argument("--seed", default=str(random.randrange(10**6)), help="seed of a run to reproduce")
     arguments = parser.parse_args()
     print(f"seed {arguments.seed}", flush=True)
     firsts = range(0, arguments.schedules, _SCHEDULES_PER_JOB)
@@ -43,10 +45,10 @@ def main():
     for rule in ("", *RULES):
         with ProcessPoolExecutor(os.cpu_count()) as processes:
             failures = processes.map(run_schedules, itertools.repeat(arguments.seed), firsts, itertools.repeat(rule))
-            failure = next(filter(None, track(failures, rule or "as it is", len(firsts), transient=True)), None)
+            failure = next(filter(None, track(failures, rule or "unchanged", len(firsts), transient=True)), None)
             processes.shutdown(cancel_futures=True)
         is_as_expected &= (failure is None) == (rule == "")
-        print(f"{rule and 'without: '}{rule or 'as it is'}: {failure or 'nothing found'}", flush=True)
+        print(f"{rule and 'without: '}{rule or 'unchanged'}: {failure or 'nothing found'}", flush=True)
     return 0 if is_as_expected else 1
 
 

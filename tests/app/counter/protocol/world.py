@@ -241,7 +241,7 @@ class Replica:
 
     def _check_seen(self, name: str, total: int, largest_seen: Counter) -> None:
         if total < largest_seen[self.joiner.epoch_state.epoch.count_epoch, name]:
-            raise ViolationError("a replica goes on from a smaller total than it has seen")
+            raise ViolationError("a replica continues from a smaller total than it has seen")
 
 
 # The increments that were really counted, as a map from (counter name, value) to (the amount by which the total rose,
@@ -405,7 +405,7 @@ class World:
         current = int(pair.value) if pair else 0
         peak = self.largest_totals[self.epoch.count_epoch, name, pair.create_revision] if pair else 0
         if not current <= total <= peak:
-            raise ViolationError("a commit goes on from a wrong total")
+            raise ViolationError("a commit starts from a wrong total")
         if total < peak:  # this replica has never seen the larger one
             self._forget_seen(name)
 
@@ -474,7 +474,7 @@ class World:
         totals = receipts.previous_totals_in(value)
         for increment in owner.counting_loop.batch:
             if increment.outcome is IncrementFailure.NOT_COUNTED:
-                raise ViolationError("an increment is counted after a client heard that it never will be")
+                raise ViolationError("an increment is counted after a client was told that it never will be")
             increase = max(increment.above - totals[increment.name], 0) + increment.by
             if increment.limit is not None and totals[increment.name] + increase > increment.limit:
                 if increment.result_key in self.etcd.values:
@@ -698,7 +698,7 @@ class World:
         elif outcome is IncrementFailure.NOT_COUNTED and any(
             increment_id is increment for _, increment_id, _ in self.history.counted.values()
         ):
-            raise ViolationError("a client hears that an increment was not counted, but it was")
+            raise ViolationError("a client is told that an increment was not counted, but it was")
 
     def start(self, replica: Replica, name: str, run: Callable[[], None]) -> None:
         if replica.is_alive and replica.is_awake and name not in replica.processes:
@@ -759,7 +759,7 @@ class World:
             self.do_event("take a step", replica)
         self.finish()
         if self._totals()["a"] < total:
-            raise ViolationError("new replicas go on from a smaller total")
+            raise ViolationError("new replicas continue from a smaller total")
 
     def delete_counter_and_repeat_keys(self) -> None:
         """Delete a counter, and retry its idempotency keys. The retries must not get their old values."""
@@ -794,7 +794,7 @@ class World:
             deadline = self.event_counts["transaction"] + MAX_TRANSACTIONS_BESIDE_BLOCKED
             while increment.outcome is None:
                 if self.event_counts["transaction"] > deadline:
-                    raise ViolationError("a client whose increments are blocked keeps another one waiting")
+                    raise ViolationError("a client whose increments are blocked keeps another client waiting")
                 for replica in self.rng.sample(replicas, len(replicas)):
                     if len(replica.inbox) < 8:
                         replica.inbox.add(PendingIncrement(name, 1, self.pick(result_keys), limit))
@@ -802,7 +802,7 @@ class World:
                 for call in [*self.calls]:  # advance all calls equally, or a slow call could wait without bound
                     self._advance(call)
             if not isinstance(increment.outcome, int):
-                raise ViolationError("an increment beside blocked ones gets no value")
+                raise ViolationError("an increment gets no value while others are blocked")
 
     def _catch_up(self) -> None:
         """Deliver all changes to all replicas, and finish the resulting work."""

@@ -22,8 +22,8 @@ UNREACHABLE = MemberStatus("etcd-2")
             [VOTER, LEARNER, UNREACHABLE],
             False,
             [
-                "This replica counts nothing: etcd does not answer, is full, or is still being restored.",
-                "If this lasts, `kubectl logs deployment/etcd-controller` says how to repair etcd.",
+                "This replica can't count: etcd does not answer, is full, or is still being restored.",
+                "If this persists, `kubectl logs deployment/etcd-controller` says how to repair etcd.",
                 "Don't restart the replicas until then, because they remember the count.",
                 "etcd-1, etcd-2 are down: 1 of 3 members vote.",
                 "`kubectl describe pod etcd-2` says why.",
@@ -32,7 +32,7 @@ UNREACHABLE = MemberStatus("etcd-2")
         (
             [UNREACHABLE] * 3,
             True,
-            ["This replica gets no answer from etcd's members, so it can't tell how many of them vote."],
+            ["This replica gets no answer from the etcd members, so it can't tell how many of them vote."],
         ),
     ],
 )
@@ -57,17 +57,22 @@ def test_controller_is_quoted_only_if_urgent():
     [
         (
             {},
-            ["Backup does not answer: `kubectl describe pod --selector=app.kubernetes.io/name=etcd-backup` says why."],
+            [
+                (
+                    "The backup service does not answer: "
+                    "`kubectl describe pod --selector=app.kubernetes.io/name=etcd-backup` says why."
+                )
+            ],
         ),
         ({"log_lag": None, "problem": None}, []),
         (
             {"log_lag": 11.0, "problem": None},
             [
-                "Backup's journal is more than 10 seconds behind.",
-                "If this lasts, see `kubectl logs deployment/etcd-backup`.",
+                "The backup journal is more than 10 seconds behind.",
+                "If this persists, see `kubectl logs deployment/etcd-backup`.",
             ],
         ),
-        ({"log_lag": 11.0, "problem": "no space"}, ["Backup's journal is interrupted: no space."]),
+        ({"log_lag": 11.0, "problem": "no space"}, ["The backup journal is interrupted: no space."]),
     ],
 )
 def test_backup_problems_are_explained(status, sentences):
@@ -82,7 +87,7 @@ def test_backup_problems_are_explained(status, sentences):
         (61.0, None, ["is 61 s old: uploads are slow. See `kubectl logs deployment/etcd-backup`."]),
         (300.0, "the keys are refused.", ["is 5 minutes old: the keys are refused."]),
         (86400.0, "it is full", ["is 24 hours old: it is full."]),
-        (None, "it does not exist", ["has not been updated since backup started: it does not exist."]),
+        (None, "it does not exist", ["has not been updated since the backup service started: it does not exist."]),
     ],
 )
 def test_bucket_problem_has_age_and_reason(age, problem, endings):
@@ -96,9 +101,9 @@ DAY = 24 * 60 * 60
     ("authority_days", "backup_days", "words"),
     [
         (3000, 91, []),
-        (3000, 89, ["expire from 1970-03-31 on: those of backup.", "`pulumi up`"]),
-        (89, 89, ["authority expires on 1970-03-31. Replace it", "Run the three `pulumi up`"]),
-        (3000, -1, ["have expired: those of backup.", "restart no pod"]),
+        (3000, 89, ["expire soon for backup. The first expires on 1970-03-31.", "`pulumi up`"]),
+        (89, 89, ["CA certificate expires on 1970-03-31. Replace the CA", "Run `pulumi up` three times"]),
+        (3000, -1, ["have expired for backup.", "Don't restart any pod"]),
     ],
 )
 def test_certificate_is_reported_90_days_ahead(authority_days, backup_days, words):

@@ -45,10 +45,10 @@ def test_status_has_replicas_members_controller_and_backup(replica, store, reade
         "count": 1,
         "epoch": 1,
         "troubles": [
-            "This replica gets no answer from etcd's members, so it can't tell how many of them vote.",
+            "This replica gets no answer from the etcd members, so it can't tell how many of them vote.",
             repair_hint("sold").replace(" -- ", f" --namespace {SETTINGS.namespace} -- "),
-            "The room for keys and counters is 90 % full, and at 100 % new ones get 429.",
-            "docs/alerts.md#roomfillsup says how to find the client, and how to get room back.",
+            "Idempotency keys and counters use 90 % of their capacity. At 100 %, requests that add more get 429.",
+            "docs/alerts.md#roomfillsup says how to find the responsible client, and how to free capacity.",
             "The copy in the bucket is 9 s old: it is full.",
         ],
         "rates": [],
@@ -74,7 +74,7 @@ def test_unanswered_parts_are_null_after_timeout(store, reader_of, unused_ports,
     answer = json.loads(reader_of(f"http://127.0.0.1:{unused_ports[1]}").read().result(timeout=60))
     assert (answer["count"], answer["remembers_count"], answer["controller"]) == (None, False, None)
     assert answer["backup"] == {"snapshot_age": None, "log_lag": None, "offsite": None}
-    assert "This replica counts nothing" in answer["troubles"][0]
+    assert "This replica can't count" in answer["troubles"][0]
 
 
 def test_many_callers_share_one_status(reader_of):
