@@ -31,7 +31,7 @@ BUCKET = {"offsite_url": "s3://numbers/prod", "offsite_access_key_id": "me", "of
         ("offsite_read_only", " True", True),
     ],
 )
-def test_values_are_accepted_as_people_type_them(name, typed, meant):
+def test_pasted_values_are_normalized(name, typed, meant):
     assert add_defaults({**REQUIRED, **BUCKET, name: typed})[name] == meant
 
 
@@ -72,7 +72,7 @@ def test_values_are_accepted_as_people_type_them(name, typed, meant):
         ({"snapshot_volume": "none"}, ["snapshotVolume is 'none': it must be server or export or claim"]),
     ],
 )
-def test_mistakes_are_explained_without_quoting_keys(changes, beginnings):
+def test_mistakes_are_explained_without_quoting_secrets(changes, beginnings):
     problems = problems_of(**BUCKET | changes)
 
     assert [problem[: len(beginning)] for problem, beginning in zip(problems, beginnings, strict=True)] == beginnings
@@ -94,7 +94,7 @@ def test_rehearsal_is_announced_and_reaches_backup(tmp_path, monkeypatch):
     assert warnings.count(REHEARSAL_NOTICE) == 1
 
 
-def test_keys_are_only_in_secret():
+def test_access_keys_are_only_in_secret():
     run = config_run("offsite")
 
     data = unwrap_rpc_secret(run.find(SECRET, "offsite").inputs["data"])
@@ -104,7 +104,7 @@ def test_keys_are_only_in_secret():
     assert [text for text in ("somebody", "hunter2", *encoded) if text in in_the_open] == []
 
 
-def test_bucket_from_same_program_makes_same_resources(tmp_path):
+def test_bucket_outputs_create_same_resources_as_values(tmp_path):
     plain = {**BUCKET, "offsite_endpoint": "http://10.0.0.7:3900/", "offsite_region": "garage"}
     outputs = f"{{key: pulumi.Output.from_input(value) for key, value in {plain}.items()}}"
 
@@ -124,7 +124,7 @@ def test_bucket_from_same_program_makes_same_resources(tmp_path):
         (f'{BUCKET} | {{"offsite_access_key_id": pulumi.Output.secret("")}}', "offsiteAccessKeyId is an Output with"),
     ],
 )
-def test_keys_are_required_with_outputs_too(tmp_path, args, message):
+def test_access_keys_are_required_with_outputs(tmp_path, args, message):
     with pytest.raises(CommandError, match=message):
         run_with(f'HaCounter("mine", ARGS | {args})', tmp_path)
 
@@ -166,5 +166,5 @@ def test_backup_reaches_only_the_bucket_server(endpoint, expected):
     assert destinations(endpoint) == expected
 
 
-def test_outputs_tell_destroy_that_bucket_stays():
+def test_outputs_say_that_destroy_keeps_bucket():
     assert config_run("offsite").outputs["bucket"] == "s3://numbers/prod (destroy leaves it as it is)"

@@ -81,7 +81,7 @@ def test_quorum_in_one_zone_causes_a_warning(deploy, warnings):
     assert [each for each in warnings if "zone a would stop counting" in each and "`ha-counter move-member 1 " in each]
 
 
-def test_cluster_that_cannot_be_asked_causes_a_warning(deploy, warnings, monkeypatch):
+def test_cluster_query_failure_causes_a_warning(deploy, warnings, monkeypatch):
     def refuse(*_):
         raise CommandError("403 Forbidden")
 

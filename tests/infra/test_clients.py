@@ -17,7 +17,7 @@ HASH = token_hash("s3cret")
 SHOP = {"tokens": [HASH], "count": ["orders"]}
 
 
-def test_replica_reads_clients_as_people_type_them():
+def test_replica_gets_normalized_clients():
     shop = {"tokens": f" {HASH.upper()} ", "count": "tickets-*", "read": None}
     run = run_program({**dev_config(), "clients": json.dumps({"shop": shop})})
 
@@ -61,7 +61,7 @@ def test_mistake_is_named_without_quoting_tokens(clients, problem):
     assert hashlib.sha256(b"s3cret").hexdigest() not in reported
 
 
-def test_mistakes_are_reported_with_the_others():
+def test_client_and_other_mistakes_are_reported_together():
     clients = {"a": {**SHOP, "tokens": ["s3cret"]}, "b": {"tokens": [HASH]}}
 
     with pytest.raises(CommandError) as error:
@@ -83,7 +83,7 @@ def test_mistakes_are_reported_with_the_others():
         ({"clients": {"shop": SHOP}, "etcd_tls": False}, ["NFS", "etcdTls"]),
     ],
 )
-def test_other_ways_to_the_count_get_warnings(changes, words):
+def test_access_without_token_causes_warnings(changes, words):
     warnings = list(exposure_warnings(add_defaults({**REQUIRED, **changes})))
 
     assert len(warnings) == len(words)
@@ -103,7 +103,7 @@ def test_outputs_have_url_and_node_port(config, node_port):
     assert (outputs["url"], outputs["nodeport"]) == ("http://svc-counter.ha-counter.svc:8080", node_port)
 
 
-def test_annotations_of_service_are_texts():
+def test_service_annotations_are_strings():
     annotations = config_run("load-balancer").find(SERVICE, "svc-counter").inputs["metadata"]["annotations"]
 
     assert annotations.items() >= {"example.com/internal": "true", "example.com/timeout": "60"}.items()

@@ -92,7 +92,7 @@ def storage(cluster):
 def problems(cluster, settings):
     """Return the reasons for which the deployment does not work on a cluster."""
     open_nodes = NodeFilter().usable(nodes(cluster))
-    objects = made_objects(common_platform(nodes(cluster), NodeFilter(), "test"), **settings)
+    objects = created_objects(common_platform(nodes(cluster), NodeFilter(), "test"), **settings)
     problems_found = {line for line in check_messages(cluster, settings) if line.startswith("refused")}
     levels = {
         each["metadata"]["name"]: POD_SECURITY[each["metadata"]["labels"]["pod-security.kubernetes.io/enforce"]]
@@ -125,7 +125,7 @@ def problems(cluster, settings):
 
 
 @cache
-def made_objects(platform, **settings):
+def created_objects(platform, **settings):
     """Return the objects of the dev stack, by their kinds."""
     objects = defaultdict(list)
     for resource in run_program({**dev_config(), **settings, "platform": platform}).resources:

@@ -15,7 +15,7 @@ from tests.infra.program_run import ROOT, readable_inputs, run_program
 from tests.ops.clusters import cluster, node
 
 
-def test_component_makes_same_resources_as_program(run, tmp_path):
+def test_component_creates_same_resources_as_program(run, tmp_path):
     program = f"""import os, ha_counter, pulumi
 os.chdir({str(ROOT / "infra")!r})
 mine = ha_counter.HaCounter("mine", {ARGS})
@@ -45,7 +45,7 @@ def test_second_counter_is_refused(tmp_path):
         run_with('HaCounter("a", ARGS)\nHaCounter("b", {**ARGS, "namespace": "b"})', tmp_path)
 
 
-def test_outputs_make_same_resources_as_plain_values(tmp_path):
+def test_outputs_create_same_resources_as_plain_values(tmp_path):
     plain = {**ARGS, "node_port": 30190, "counter_memory_limit": "2Gi", "node_selector": "pool=db"}
     outputs = f"{{key: pulumi.Output.from_input(value) for key, value in {plain}.items()}}"
 

@@ -30,7 +30,7 @@ def test_changed_fixed_settings_are_rejected_together(preview):
 
 
 @pytest.mark.parametrize(("key", "command"), [("etcdStorage", "replace-member N"), ("snapshotStorage", "export FILE")])
-def test_refusal_names_a_way_that_keeps_the_count(key, command):
+def test_rejection_explains_how_to_keep_the_count(key, command):
     with pytest.raises(
         CommandError, match=f"keep the count, .*`ha-counter {command} --context ha-counter --namespace ha-"
     ):
@@ -121,17 +121,17 @@ def change(before, after):
 
 
 @pytest.mark.parametrize(("before", "after"), [("1", "1,2"), ("1,2", "2,1"), ("2,1", "2")])
-def test_safe_change_of_authorities_is_accepted(before, after):
+def test_safe_ca_change_is_accepted(before, after):
     check_authority_change(change(before, after))
 
 
 @pytest.mark.parametrize(("before", "after"), [("1", "2"), ("2", "1"), ("1,2", "2"), ("1", "2,1")])
-def test_unsafe_change_of_authorities_is_rejected(before, after):
+def test_unsafe_ca_change_is_rejected(before, after):
     with pytest.raises(ValueError, match=f"etcdAuthorities is '{after}', but was '{before}': pods would not trust"):
         check_authority_change(change(before, after))
 
 
 @pytest.mark.parametrize("preview", [True, False])
-def test_program_rejects_unsafe_change_of_authorities(preview):
+def test_program_rejects_unsafe_ca_change(preview):
     with pytest.raises(CommandError, match="etcdAuthorities is '1', but was '2': pods would not trust"):
         run_program({**dev_config(), "etcdAuthorities": "1"}, stashed={"authorities": "2"}, preview=preview)

@@ -20,7 +20,7 @@ FLANNEL = "flannel.alpha.coreos.com/backend-type"
         ),
     ],
 )
-def test_warning_has_the_tunnels_single_addresses(annotations, tunnel):
+def test_warning_suggests_each_tunnel_address(annotations, tunnel):
     kube = nodes_with(annotations)
 
     [warning] = check_cluster(dev(nodeNetworks="10.0.0.0/24"), kube)

@@ -12,7 +12,7 @@ from ha_counter.config.node_filter import parse_filter, parse_labels, parse_tole
         "'pool=db', example.com/disk=\"SSD_1\" pool=db",
     ],
 )
-def test_labels_are_read_as_people_type_them(text):
+def test_label_parser_tolerates_spaces_and_quotes(text):
     assert parse_labels(text) == {"pool": "db", "example.com/disk": "SSD_1"}
 
 

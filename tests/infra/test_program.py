@@ -53,7 +53,7 @@ def test_keys_and_passwords_are_always_secret():
     assert len(keys) > 0 < len(contents)
 
 
-def test_pull_secrets_have_login_from_config():
+def test_pull_secrets_have_credentials_from_config():
     secrets = [unwrap_rpc_secret(secret.inputs["data"]) for secret in config_run("registry-login").of_type(SECRET)]
     logins = [json.loads(b64decode(data[".dockerconfigjson"])) for data in secrets if ".dockerconfigjson" in data]
 

@@ -66,12 +66,12 @@ def test_spread_over_zones_needs_three_zones(zones, named, members):
 
 @pytest.mark.parametrize("nodes", [[], nodes_in("a", labels={"karpenter.sh/nodepool": "any"}), [node("gk3-pool-1")]])
 @pytest.mark.parametrize("settings", [{"spread": "zones"}, {"nodeSelector": "pool=db"}])
-def test_nodes_made_on_demand_may_be_missing(nodes, settings):
+def test_missing_on_demand_nodes_only_cause_warning(nodes, settings):
     [warning] = check_cluster(dev(**settings), cluster(*nodes))
     assert warning.startswith(("zones: spread is 'zones'", "nodes: nodeSelector is 'pool=db'"))
 
 
-def test_volumes_in_one_zone_prevent_only_zones():
+def test_volumes_in_one_zone_prevent_only_zone_spread():
     kube = cluster(*nodes_in("abc"), *volumes(ZONE, "a", "b", "a"))
 
     assert problems(dev(spread="zones"), kube) == [

@@ -19,7 +19,7 @@ class StuckCluster(InMemoryKube):
 
     def __init__(self):
         super().__init__()
-        self.looks = 0
+        self.polls = 0
         self.buckets = []  # the backup service's successive bucket reports. The last one is reused
         self.add("Deployment", "counter-deployment", spec={"replicas": 0})
         self.add("StatefulSet", "etcd", spec={"replicas": 2, "selector": {"matchLabels": PART_OF}})
@@ -38,7 +38,7 @@ class StuckCluster(InMemoryKube):
             bucket = self.buckets.pop(0) if self.buckets[1:] else self.buckets[0]
             return {"offsite": {"age": None, "problem": None, "read_only": False, "is_readable": True, **bucket}}
         assert path == f"/api/v1/namespaces/{NAMESPACE}/services/etcd-controller:8082/proxy/status"
-        self.looks += 1
+        self.polls += 1
         return {"says": "the bucket may have a count", "urgent": True}
 
 
@@ -58,7 +58,7 @@ def warnings_of_up(cluster, monkeypatch):
 
     def make_slowly(self, resource):
         if (resource.type, resource.name) == ("kubernetes:apps/v1:StatefulSet", "etcd"):
-            wait_until(lambda: cluster.looks >= 5)
+            wait_until(lambda: cluster.polls >= 5)
         return make(self, resource)
 
     monkeypatch.setattr(program_run._Cluster, "make", make_slowly)
@@ -88,7 +88,7 @@ def test_crashed_pod_is_named(cluster, warnings_of_up):
     assert "etcd is not ready yet. etcd-0 exited with OOMKilled (137)" in warnings_of_up()
 
 
-def test_brief_problem_is_no_warning(cluster, warnings_of_up, monkeypatch):
+def test_brief_problem_causes_no_warning(cluster, warnings_of_up, monkeypatch):
     monkeypatch.setattr(watcher, "MIN_PROBLEM_DURATION", 600)
     cluster.add_event("FailedScheduling", "pod has unbound immediate PersistentVolumeClaims")
 
@@ -117,14 +117,14 @@ def bucket_warnings(cluster, monkeypatch):
         (None, "Check again with `ha-counter status --context prod --namespace ha-counter`"),
     ],
 )
-def test_up_ends_with_the_buckets_problem(bucket_warnings, problem, ending):
+def test_up_warns_about_bucket_problem(bucket_warnings, problem, ending):
     [warning] = bucket_warnings({"problem": problem})
 
     assert warning.endswith(ending)
 
 
 @pytest.mark.parametrize("healthy", [{"age": 0.5}, {"read_only": True}], ids=["production", "rehearsal"])
-def test_failed_first_upload_is_no_warning(cluster, bucket_warnings, monkeypatch, healthy):
+def test_failed_first_upload_causes_no_warning(cluster, bucket_warnings, monkeypatch, healthy):
     monkeypatch.setattr(watcher, "MIN_PROBLEM_DURATION", 600)
     monkeypatch.setattr(watcher, "_QUICK_INTERVAL", 0)
 

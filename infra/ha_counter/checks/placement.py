@@ -61,9 +61,9 @@ class Placement:
         """
         others = [node for number, node in self.member_nodes.items() if number != member]
         neighbors = {
-            node["metadata"]["name"]: [_members_beside(node, others, label) for label in (ZONE, HOSTNAME)]
+            node["metadata"]["name"]: [_members_in_domain(node, others, label) for label in (ZONE, HOSTNAME)]
             for node in self.available_nodes
-            if _has_room(node, others, self.limits)
+            if _allows_another_member(node, others, self.limits)
         }
         return [
             name
@@ -131,7 +131,7 @@ def members_fit(members: int, nodes: Sequence[Node], limits: Limits) -> bool:
     """Return whether this many members fit on these nodes within the limits."""
     taken: list[Node] = []
     for node in nodes:
-        while len(taken) < members and _has_room(node, taken, limits):
+        while len(taken) < members and _allows_another_member(node, taken, limits):
             taken.append(node)
     return len(taken) == members
 
@@ -144,14 +144,14 @@ def domain_of(node: Node, label: str) -> str:
     return f"zone {zone}" if zone else ""
 
 
-def _has_room(node: Node, taken: Sequence[Node], limits: Limits) -> bool:
+def _allows_another_member(node: Node, taken: Sequence[Node], limits: Limits) -> bool:
     """Return whether the limits allow another member on a node. `taken` has the node of each other member."""
     return all(
-        domain_of(node, label) and _members_beside(node, taken, label) < limit for label, limit in limits.items()
+        domain_of(node, label) and _members_in_domain(node, taken, label) < limit for label, limit in limits.items()
     )
 
 
-def _members_beside(node: Node, taken: Sequence[Node], label: str) -> int:
+def _members_in_domain(node: Node, taken: Sequence[Node], label: str) -> int:
     """Return how many members are in the node's failure domain."""
     domain = domain_of(node, label)
     return sum(domain_of(other, label) == domain for other in taken) if domain else 0

@@ -84,7 +84,7 @@ def reasons(cluster: Cluster, live: Object) -> Iterator[str]:
     events = [event for event in _events(cluster, live) if _relevance(event)]
     last = {_subject_uid(event): event for event in sorted(events, key=_relevance)}
     for item in [*creators, *pods, *claims]:
-        if (event := last.get(item["metadata"]["uid"])) and not _is_over(event, item):
+        if (event := last.get(item["metadata"]["uid"])) and not _is_resolved(event, item):
             message = event["message"]
             advice = f" ({_NFS_ADVICE})" if _NO_NFS_CLIENT.search(message) else ""
             yield f"{item['metadata']['name']}: {' '.join(message.split())}{advice}"
@@ -94,7 +94,7 @@ def reasons(cluster: Cluster, live: Object) -> Iterator[str]:
         yield f"{name}: Kubernetes does not update it; run `kubectl delete pod {name} --namespace {namespace}`"
 
 
-def _is_over(event: Object, subject: Object) -> bool:
+def _is_resolved(event: Object, subject: Object) -> bool:
     """Return whether the problem that an event reports has been resolved. Kubernetes keeps events for an hour."""
     spec, status = subject["spec"], subject.get("status", {})
     are_running = ["running" in container["state"] for container in status.get("containerStatuses", [])]

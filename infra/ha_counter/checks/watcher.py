@@ -57,8 +57,8 @@ async def watch(
     while not (await asyncio.wait([all_deployed], timeout=INTERVAL))[0]:
         # Query the controller only once the backup service is deployed. Before that, the controller would only advise
         # repairing the backup service.
-        asks_controller = (backup is None or deployed[backup].done()) and not deployed[members].done()
-        for warning in await asyncio.to_thread(watcher.new_warnings, asks_controller):
+        should_query_controller = (backup is None or deployed[backup].done()) and not deployed[members].done()
+        for warning in await asyncio.to_thread(watcher.new_warnings, should_query_controller):
             pulumi.log.warn(warning)
     await all_deployed
     # Without a UID, no cluster has created the Deployment: `--target` has skipped it, or this is a test with mocks.
@@ -87,9 +87,9 @@ class _Watcher:
     def _cluster(self) -> Cluster:
         return Cluster(*self._address)
 
-    def new_warnings(self, asks_controller: bool) -> list[str]:
+    def new_warnings(self, should_query_controller: bool) -> list[str]:
         """Return the problems that have lasted long enough, and that have not been reported yet."""
-        problems = dict([*self._problems_of_pods(), *(self._urgent_message() if asks_controller else ())])
+        problems = dict([*self._problems_of_pods(), *(self._urgent_message() if should_query_controller else ())])
         now = time.monotonic()
         self._first_seen = {subject: self._first_seen.get(subject, now) for subject in problems}
         lasting = {subject for subject, since in self._first_seen.items() if now - since >= MIN_PROBLEM_DURATION}

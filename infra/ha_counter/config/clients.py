@@ -18,7 +18,7 @@ _PATTERN = re.compile(r"(?!\.\.?$)[A-Za-z0-9._~-]{0,100}\*?")
 _HASH = re.compile("sha256:[0-9a-f]{64}")
 
 # The hashes that result from piping `printf` or `echo` into `sha256sum` while the token's shell variable is unset.
-_HASHES_OF_NOTHING = {f"sha256:{hashlib.sha256(nothing).hexdigest()}" for nothing in (b"", b"\n")}
+_EMPTY_TOKEN_HASHES = {f"sha256:{hashlib.sha256(empty).hexdigest()}" for empty in (b"", b"\n")}
 
 
 class Client(TypedDict):
@@ -59,7 +59,7 @@ def client_problems(text: str) -> Iterator[str]:
             yield f"clients.{name} is not a map: it must have `tokens`, and `count` or `read`"
             continue
         yield from _token_problems(name, _hashes(entry), owners)
-        yield from _right_problems(name, entry)
+        yield from _permission_problems(name, entry)
 
 
 def _token_problems(name: str, hashes: list[str], owners: dict[str, str]) -> Iterator[str]:
@@ -73,22 +73,22 @@ def _token_problems(name: str, hashes: list[str], owners: dict[str, str]) -> Ite
                 f"{key} is not a hash: it must be `sha256:` and 64 hexadecimal digits. If it is a token, others may "
                 "have seen it, so create a new one with `ha-counter token`"
             )
-        elif token_hash in _HASHES_OF_NOTHING:
+        elif token_hash in _EMPTY_TOKEN_HASHES:
             yield f"{key} is the hash of an empty string: it must be a token's hash, as `ha-counter token` prints it"
         elif (owner := owners.setdefault(token_hash, name)) != name:
             yield f"{key} is also a token of {owner}: each client must have its own"
 
 
-def _right_problems(name: str, entry: dict[str, Any]) -> Iterator[str]:
+def _permission_problems(name: str, entry: dict[str, Any]) -> Iterator[str]:
     if entry.keys() - Client.__annotations__:
         # The message doesn't quote the unknown key, because YAML may parse a token or a hash as a key if the `- `
         # before it is missing.
         yield f"clients.{name} has an unknown key: it may have only `tokens`, `count` and `read`"
     elif not _items(entry, "count") and not _items(entry, "read"):
         yield f"clients.{name} has no permissions: it must have `count` or `read`, with a list of counters"
-    for right in ("count", "read"):
-        for index, pattern in enumerate(_items(entry, right)):
-            key = f"clients.{name}.{right}[{index}]"
+    for permission in ("count", "read"):
+        for index, pattern in enumerate(_items(entry, permission)):
+            key = f"clients.{name}.{permission}[{index}]"
             if not isinstance(pattern, str):  # Pulumi reads 007 as 7
                 yield f"{key} is not a string: it must be a counter's name or a prefix, in quotes"
             elif not _PATTERN.fullmatch(pattern):

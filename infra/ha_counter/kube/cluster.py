@@ -112,15 +112,15 @@ class Cluster:
         """Send a request, and return the parsed response. Error messages begin with `subject`."""
         try:
             content = None if body is None else json.dumps(body).encode()
-            status, answer = self._connection.request(method, path, content, content_type)
+            status, response = self._connection.request(method, path, content, content_type)
             if status < HTTPStatus.MULTIPLE_CHOICES:
-                return dict(json.loads(answer))
+                return dict(json.loads(response))
         except (HTTPError, ValueError) as error:
             server, reason = self._connection.server, getattr(error, "reason", error)
             raise CommandError(f"{subject}: the API server {server} does not answer: {reason}") from error
         if status == HTTPStatus.UNAUTHORIZED:
             raise RefusedError(f"{self.context}: the cluster rejected the credentials; log in again", status)
-        raise RefusedError(f"{subject}: {refusal_reason(status, answer)}", status)
+        raise RefusedError(f"{subject}: {refusal_reason(status, response)}", status)
 
     def kinds(self, api_version: str) -> dict[str, Object]:
         """Return the discovery entries of an API group, by kind. Other groups may be broken, and are not queried."""

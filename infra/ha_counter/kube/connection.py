@@ -31,7 +31,7 @@ ANSWER_TIMEOUT = 30.0
 _POOL_SIZE = 16
 
 # A kubeconfig user with any of these fields needs no credential plugin.
-_LOGIN_FIELDS = {"token", "tokenFile", "username", "client-certificate", "client-certificate-data"}
+_CREDENTIAL_FIELDS = {"token", "tokenFile", "username", "client-certificate", "client-certificate-data"}
 
 
 class Connection:
@@ -45,13 +45,15 @@ class Connection:
         self._impersonation = _impersonation(context.user)
         # kubectl sends no credentials without TLS.
         self._user = context.user if self.server.startswith("https:") else {}
-        needs_plugin = "exec" in self._user and not self._user.keys() & _LOGIN_FIELDS
+        needs_plugin = "exec" in self._user and not self._user.keys() & _CREDENTIAL_FIELDS
         self._plugin = LoginPlugin(self._user["exec"], context.cluster) if needs_plugin else None
         self._server_name = context.cluster.get("tls-server-name")
         try:
             self._proxy = urlsplit(context.cluster.get("proxy-url") or _proxy_from_environment(self.server))
-            self._login = _log_in(context, self.server, self._plugin.credentials() if self._plugin else self._user)
-            self._tls = _tls_context(self._login)
+            self._client_config = _load_client_config(
+                context, self.server, self._plugin.credentials() if self._plugin else self._user
+            )
+            self._tls = _tls_context(self._client_config)
             self._pool = self._new_pool()
         except Exception as error:
             raise CommandError(f"{context} can't be used: {error}") from error
@@ -77,7 +79,7 @@ class Connection:
             socket=self._connect_through_socks() if self._has_socks_proxy else None,
             http_proxy_host=self._proxy.hostname,
             http_proxy_port=self._proxy.port or 80,
-            http_proxy_auth=self._proxy_login(),
+            http_proxy_auth=self._proxy_credentials(),
             http_no_proxy=["-" if self._proxy.hostname else "*"],  # if empty, the library reads $no_proxy
         )
         connection.settimeout(None)
@@ -88,13 +90,13 @@ class Connection:
 
         Tokens expire, so the token file is read again each time, and the plugin renews its token when necessary.
         """
-        logins = [self._login.get_api_key_with_prefix(key) for key in [*self._login.api_key]]
+        authorizations = [self._client_config.get_api_key_with_prefix(key) for key in [*self._client_config.api_key]]
         if self._plugin and (token := self._plugin.credentials().get("token")):
-            logins = [f"Bearer {token}"]
+            authorizations = [f"Bearer {token}"]
         if "tokenFile" in self._user:
             with suppress(OSError):
-                logins = [f"Bearer {Path(self._user['tokenFile']).read_text(encoding='utf-8')}"]
-        return [*(("Authorization", login.strip()) for login in logins[:1]), *self._impersonation]
+                authorizations = [f"Bearer {Path(self._user['tokenFile']).read_text(encoding='utf-8')}"]
+        return [*(("Authorization", value.strip()) for value in authorizations[:1]), *self._impersonation]
 
     @property
     def _has_socks_proxy(self) -> bool:
@@ -102,7 +104,7 @@ class Connection:
 
     def _connect_through_socks(self) -> socket.socket:
         """Return a connection to the API server. websocket-client would need a second SOCKS library for this."""
-        server, (user, password) = urlsplit(self.server), self._proxy_login() or (None, None)
+        server, (user, password) = urlsplit(self.server), self._proxy_credentials() or (None, None)
         has_tls = server.scheme == "https"
         connection: socket.socket = socks.create_connection(
             (server.hostname, server.port or (443 if has_tls else 80)),
@@ -117,7 +119,7 @@ class Connection:
             return self._tls.wrap_socket(connection, server_hostname=self._server_name or server.hostname)
         return connection
 
-    def _proxy_login(self) -> tuple[str, str] | None:
+    def _proxy_credentials(self) -> tuple[str, str] | None:
         return (unquote(self._proxy.username), unquote(self._proxy.password or "")) if self._proxy.username else None
 
     def _new_pool(self) -> urllib3.PoolManager:
@@ -126,17 +128,17 @@ class Connection:
             options["server_hostname"] = self._server_name
         if not self._proxy.hostname:
             return urllib3.PoolManager(**options)
-        login = self._proxy_login()
+        credentials = self._proxy_credentials()
         if self._has_socks_proxy:
             # With socks5h, the proxy resolves the server's name, as it does for kubectl. The name may resolve only on a
             # bastion host.
             url = f"socks5h://{self._proxy.netloc.rpartition('@')[2]}"
-            return SOCKSProxyManager(url, *(login or (None, None)), **options)
-        headers = urllib3.make_headers(proxy_basic_auth=login and ":".join(login))
+            return SOCKSProxyManager(url, *(credentials or (None, None)), **options)
+        headers = urllib3.make_headers(proxy_basic_auth=credentials and ":".join(credentials))
         return urllib3.ProxyManager(self._proxy.geturl(), proxy_headers=headers, **options)
 
 
-def _log_in(context: Context, server: str, user: Fields) -> Any:  # noqa: ANN401 - the client has no types
+def _load_client_config(context: Context, server: str, user: Fields) -> Any:  # noqa: ANN401 - the client has no types
     """Return the Python client's configuration, with the user's token and the files of all certificates."""
     from kubernetes.client import Configuration  # imported lazily, because it takes a second
     from kubernetes.config.kube_config import KubeConfigLoader
@@ -147,21 +149,21 @@ def _log_in(context: Context, server: str, user: Fields) -> Any:  # noqa: ANN401
         "clusters": [{"name": "only", "cluster": context.cluster | {"server": server}}],
         "users": [{"name": "only", "user": user}],
     }
-    login = Configuration()
-    KubeConfigLoader(only_context, "only", config_persister=context.save_user).load_and_set(login)
-    return login
+    config = Configuration()
+    KubeConfigLoader(only_context, "only", config_persister=context.save_user).load_and_set(config)
+    return config
 
 
-def _tls_context(login: Any) -> ssl.SSLContext:  # noqa: ANN401
-    tls = ssl.create_default_context(cafile=login.ssl_ca_cert)
+def _tls_context(config: Any) -> ssl.SSLContext:  # noqa: ANN401
+    tls = ssl.create_default_context(cafile=config.ssl_ca_cert)
     # app/controller/kubernetes_api.py explains why X509_STRICT is off. PARTIAL_CHAIN trusts an intermediate CA without
     # its root, as kubectl does.
     tls.verify_flags = tls.verify_flags & ~ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN
-    if not login.verify_ssl:
+    if not config.verify_ssl:
         tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
         urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
-    if login.cert_file:
-        tls.load_cert_chain(login.cert_file, login.key_file)
+    if config.cert_file:
+        tls.load_cert_chain(config.cert_file, config.key_file)
     return tls
 
 
