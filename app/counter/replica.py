@@ -146,18 +146,18 @@ class Replica:
         increment.may_need_room = result is None and (result_key is not None or not total)
         # If the result is above the total, either the counter was deleted or this replica lags. Only etcd can tell.
         if result is not None and keys.first_number(result) <= total:
-            increment.settle_repeat(outcome_from_result(result, by, total))
+            increment.settle_retry(outcome_from_result(result, by, total))
             return increment
         self._deadlines.append((time.monotonic() + self._timeout, increment))
         if not increment.may_need_room or self.room.admits(client):
             self._inbox.add(increment)
         elif result_key is not None:
-            self._key_lookups.submit(result_key).add_done_callback(partial(self._add_if_repeat, increment))
+            self._key_lookups.submit(result_key).add_done_callback(partial(self._add_if_retry, increment))
         else:
             increment.settle(IncrementFailure.NO_ROOM)
         return increment
 
-    def _add_if_repeat(self, increment: PendingIncrement, known_keys: Future[set[bytes]]) -> None:
+    def _add_if_retry(self, increment: PendingIncrement, known_keys: Future[set[bytes]]) -> None:
         """Queue an increment despite full capacity if it is a retry, which stores nothing new. Otherwise, refuse it."""
         if known_keys.exception() is None and increment.result_key in known_keys.result():
             self._inbox.add(increment)

@@ -114,7 +114,7 @@ class Connection(asyncio.BufferedProtocol):
 
     # Responses
 
-    def answer(self) -> bytes:
+    def build_response(self) -> bytes:
         """Return the response to the request in progress. Pass it to `send`."""
         assert self._environ is not None
         # An expired connection stays open while it has pipelined requests, unless the server is stopping.
@@ -122,12 +122,12 @@ class Connection(asyncio.BufferedProtocol):
         self._is_last_request |= is_expired or self._stopping.is_set()
         return call_app(self._app.answer, self._environ, is_last=self._is_last_request)
 
-    def send(self, answer: bytes) -> None:
+    def send(self, response: bytes) -> None:
         self._environ = None
         self._active_at = time.monotonic()
         if self.transport.is_closing():
             return
-        self.transport.write(answer)
+        self.transport.write(response)
         if self._is_last_request:
             self._reader.unread = b""
             # Only half-close, and let the client close the connection. A full close while the client is still sending

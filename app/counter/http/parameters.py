@@ -29,7 +29,7 @@ _MAX_ABOVE = 9 * 10**15
 _PURPOSE_HEADERS = {"HTTP_SEC_PURPOSE", "HTTP_X_SEC_PURPOSE", "HTTP_PURPOSE", "HTTP_X_PURPOSE", "HTTP_X_MOZ"}
 _PREFETCH_HEADERS = {"HTTP_NEXT_ROUTER_PREFETCH", "HTTP_X_MIDDLEWARE_PREFETCH", "HTTP_HX_PRELOADED"}
 _SUSPECT_HEADERS = _PURPOSE_HEADERS | _PREFETCH_HEADERS
-_IN_ADVANCE = re.compile("prefetch|prerender|preview", re.IGNORECASE)
+_PREFETCH_PURPOSE = re.compile("prefetch|prerender|preview", re.IGNORECASE)
 
 
 def check_name(environ: Mapping[str, Any], counter_name: str) -> None:
@@ -78,7 +78,7 @@ def key(environ: Mapping[str, Any]) -> str | None:
 def reject_prefetch(environ: Mapping[str, Any]) -> None:
     """Reject a prefetch, which a browser sends before the user opens the URL."""
     for header in environ.keys() & _SUSPECT_HEADERS:
-        if header in _PREFETCH_HEADERS or _IN_ADVANCE.search(environ[header]):
+        if header in _PREFETCH_HEADERS or _PREFETCH_PURPOSE.search(environ[header]):
             raise falcon.HTTPForbidden(description="An increment is counted when somebody asks for it, not in advance.")
 
 

@@ -110,20 +110,20 @@ class Server:
         if not self._is_wakeup_scheduled:  # one wakeup is enough for all connections that are added before it
             self._is_wakeup_scheduled = True
             with suppress(RuntimeError):  # the server has stopped, and the client is gone
-                self._loop.call_soon_threadsafe(self._send_answers)
+                self._loop.call_soon_threadsafe(self._send_responses)
 
-    def _send_answers(self) -> None:
+    def _send_responses(self) -> None:
         """Build all responses that are ready, and only then send them.
 
         Sending each response immediately would wake a client process with many connections once per response.
         """
         self._is_wakeup_scheduled = False
-        answers = []
+        responses = []
         while self._answerable:
             connection = self._answerable.popleft()
-            answers.append((connection, connection.answer()))
-        for connection, answer in answers:
-            connection.send(answer)
+            responses.append((connection, connection.build_response()))
+        for connection, response in responses:
+            connection.send(response)
 
     async def _serve(self) -> None:
         asyncio_server = await self._loop.create_server(

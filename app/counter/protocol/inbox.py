@@ -68,7 +68,7 @@ class PendingIncrement(Increment):
         for callback in self._callbacks:
             callback(self)
 
-    def settle_repeat(self, outcome: IncrementOutcome) -> None:
+    def settle_retry(self, outcome: IncrementOutcome) -> None:
         """Settle the increment with the outcome that is stored for its idempotency key.
 
         An increment in doubt is not marked as replayed, because its own earlier attempt may have stored the result.

@@ -54,20 +54,21 @@ def of_room(used_share: float) -> Iterator[str]:
         yield "docs/alerts.md#roomfillsup says how to find the responsible client, and how to free capacity."
 
 
-def of_certificates(authority_end: float, ends: Mapping[str, float], now: float) -> Iterator[str]:
+def of_certificates(ca_expiry: float, expiries: Mapping[str, float], now: float) -> Iterator[str]:
     """Report certificates that have expired or will expire soon.
 
-    `ends` maps each certificate's owner to its expiry, as a Unix time. An expiry of 0 counts as expired.
+    `expiries` maps each certificate's owner to its expiry, as a Unix time. An expiry of 0 counts as expired.
     """
-    ending = {owner: end for owner, end in ends.items() if end < now + _CERTIFICATE_NOTICE}
-    if expired := [owner for owner, end in ending.items() if end < now]:
+    expiring = {owner: expiry for owner, expiry in expiries.items() if expiry < now + _CERTIFICATE_NOTICE}
+    if expired := [owner for owner, expiry in expiring.items() if expiry < now]:
         yield f"Certificates have expired for {', '.join(expired)}."
         yield "Run `pulumi up`. Don't restart any pod until then, because a restarted pod could not reconnect."
-    elif authority_end < now + _CERTIFICATE_NOTICE:
-        yield f"The CA certificate expires on {_day(authority_end)}. Replace the CA before then."
+    elif ca_expiry < now + _CERTIFICATE_NOTICE:
+        yield f"The CA certificate expires on {_day(ca_expiry)}. Replace the CA before then."
         yield "Run `pulumi up` three times, as described in docs/security.md#certificates."
-    elif ending:
-        yield f"Certificates expire soon for {', '.join(ending)}. The first expires on {_day(min(ending.values()))}."
+    elif expiring:
+        first_day = _day(min(expiring.values()))
+        yield f"Certificates expire soon for {', '.join(expiring)}. The first expires on {first_day}."
         yield "Run `pulumi up` before then."
 
 

@@ -81,7 +81,7 @@ class InMemoryEtcd:
         """Yield the existing revisions, and then raise EtcdUnavailableError like an interrupted watch."""
         self._require_connection()
         if cluster != self.cluster:
-            raise EtcdUnavailableError("the member is of another cluster")
+            raise EtcdUnavailableError("the member belongs to another cluster")
         if start <= self._compacted:
             raise CompactedError(f"revision {start} is not there")
         with self.lock:

@@ -88,7 +88,7 @@ def test_key_is_counted_once_across_replicas(start):
     assert total(replicas[2]) == 2
 
 
-def test_repeat_with_known_result_needs_no_etcd(start, store):
+def test_retry_with_known_result_needs_no_etcd(start, store):
     first, other = start(), start()
     assert value_of(first.increment(key="a")) == 1
     wait_until(lambda: other.epoch_state.result(result_key("", "a")))
@@ -128,20 +128,20 @@ def test_full_database_rejects_only_new_keys_and_counters(start, store, monkeypa
     assert value_of(replica.increment("new", key="new")) == 1
 
 
-def test_repeat_gets_its_value_without_room(start, store):
+def test_retry_gets_its_value_at_full_capacity(start, store):
     assert value_of(start().increment(key="old")) == 1
     replica = start()
     assert replica.epoch_state.result(result_key("", "old")) is None
     replica.room.update(2 * SETTINGS.max_database_bytes)
     revision = store.revision
 
-    repeat, new = replica.increment(key="old"), replica.increment(key="new")
+    retry, new = replica.increment(key="old"), replica.increment(key="new")
 
-    assert (repeat.result(60), repeat.is_replayed, new.result(60)) == (1, True, IncrementFailure.NO_ROOM)
+    assert (retry.result(60), retry.is_replayed, new.result(60)) == (1, True, IncrementFailure.NO_ROOM)
     assert store.revision == revision, "refused increments must not fill the database with revisions"
 
 
-def test_total_is_read_while_a_page_is(start, store, monkeypatch):
+def test_slow_page_does_not_delay_a_fetch(start, store, monkeypatch):
     replica, transact, page_may_end = start(), store.transact, threading.Event()
 
     def hang_at_pages(request):

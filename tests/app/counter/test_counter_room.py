@@ -30,7 +30,7 @@ def admitted(room, clock, seconds, **rates):
     return counts
 
 
-def test_everybody_is_admitted_until_room_is_full(clock):
+def test_everybody_is_admitted_until_capacity_is_used_up(clock):
     assert admitted(room_with(SIZE), clock, 10, fast=1000) == {"fast": 10_000}
 
 
@@ -45,7 +45,7 @@ def test_repaired_client_is_slow_after_ten_minutes(clock):
     assert room.admits("shop")
 
 
-def test_reserve_ends_a_quarter_above_the_room():
+def test_reserve_ends_a_quarter_above_the_capacity():
     assert [room_with(SIZE * 5 // 4 + excess).admits("slow") for excess in (0, 1)] == [True, False]
 
 

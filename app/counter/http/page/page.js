@@ -25,22 +25,22 @@ const sleep = (time) => new Promise((resolve) => setTimeout(resolve, time));
 class Refusal extends Error {}
 
 // `unauthorized` holds the 401 error if the token was refused. `forbidden` holds the 403 errors, by path.
-const newLogin = (token) => ({ token, unauthorized: null, forbidden: new Map() });
-let login = newLogin("");
+const newAuth = (token) => ({ token, unauthorized: null, forbidden: new Map() });
+let auth = newAuth("");
 
 // Returns the response. Throws a Refusal if the token is missing or unknown, or if its client lacks permission.
-async function send(address, options = {}) {
-  const usedLogin = login; // a late response must not affect a newer token
-  const { token } = usedLogin;
+async function send(path, options = {}) {
+  const usedAuth = auth; // a late response must not affect a newer token
+  const { token } = usedAuth;
   const headers = { ...options.headers, ...(token && { Authorization: `Bearer ${token}` }) };
-  const response = await fetch(`${BASE_URL}${address}`, { ...options, headers, signal: AbortSignal.timeout(TIMEOUT) });
+  const response = await fetch(`${BASE_URL}${path}`, { ...options, headers, signal: AbortSignal.timeout(TIMEOUT) });
   if (response.status === 401) {
-    usedLogin.unauthorized = new Refusal(token ? await readError(response) : "This counter needs a token.");
-    throw usedLogin.unauthorized;
+    usedAuth.unauthorized = new Refusal(token ? await readError(response) : "This counter needs a token.");
+    throw usedAuth.unauthorized;
   }
   if (response.status === 403 && token) {
-    usedLogin.forbidden.set(address, new Refusal(await readError(response)));
-    throw usedLogin.forbidden.get(address);
+    usedAuth.forbidden.set(path, new Refusal(await readError(response)));
+    throw usedAuth.forbidden.get(path);
   }
   return response;
 }
@@ -51,10 +51,10 @@ async function readError(response) {
 }
 
 // Returns the parsed response body, or null if the request is refused.
-async function getJson(address) {
-  if (login.unauthorized || login.forbidden.has(address)) return null;
+async function getJson(path) {
+  if (auth.unauthorized || auth.forbidden.has(path)) return null;
   try {
-    const response = await send(address);
+    const response = await send(path);
     if (!response.ok) throw new Error(response.status);
     return await response.json();
   } catch (error) {
@@ -77,7 +77,7 @@ $("token").addEventListener("input", ({ target }) => {
 
 $("login").addEventListener("submit", (event) => {
   event.preventDefault();
-  login = newLogin(extractToken($("token").value));
+  auth = newAuth(extractToken($("token").value));
   event.target.reset();
   setText("refusal", "Checking the token…");
   setText("count", "–");
@@ -89,12 +89,12 @@ $("login").addEventListener("submit", (event) => {
 
 const withCounter = (path, name) => (name ? `${path}/${name}` : path);
 
-function showNameOfAddress() {
+function showNameFromUrl() {
   $("name").value = location.hash.slice(1);
 }
 
-showNameOfAddress();
-addEventListener("hashchange", showNameOfAddress);
+showNameFromUrl();
+addEventListener("hashchange", showNameFromUrl);
 $("name").addEventListener("change", ({ target }) => target.reportValidity() && (location.hash = target.value));
 $("name").addEventListener("input", async ({ target }) => {
   setText("count", "–");
@@ -135,7 +135,7 @@ function showStatus({ troubles, rates, pod, node, replicas, members, backup, epo
 
 // Shows why the status request was refused, and shows the token field.
 function showRefusal() {
-  const { unauthorized, forbidden } = login;
+  const { unauthorized, forbidden } = auth;
   if (!unauthorized && !forbidden.has("status")) return; // the token has just been replaced
   const counterRefusal = unauthorized ?? forbidden.get(withCounter("fetch", $("name").value));
   const limitText = "Rates, replicas and members are only shown with a token that may read all counters.";
@@ -219,7 +219,7 @@ async function increment(name, key) {
   if (response.status === 409) return "This click may have been counted, but its number is lost.";
   if (response.status >= 400 && response.status < 500) throw new Refusal(await readError(response));
   if (!response.ok) throw new Error(response.status);
-  login.forbidden.delete(withCounter("fetch", name)); // the client may have been granted permission since
+  auth.forbidden.delete(withCounter("fetch", name)); // the client may have been granted permission since
   return `Yours is ${formatNumber((await response.json()).value)}.`;
 }
 

@@ -20,7 +20,7 @@ from tests.app.counter.replica_settings import SETTINGS
 from tests.waiting import TIMEOUT
 
 # Each client's token is its name.
-RIGHTS = {
+PERMISSIONS = {
     "shop": {"count": ["orders", "tickets-*", ""], "read": ["invoices"]},
     "other": {"count": ["other"], "read": []},
     "reports": {"count": [], "read": ["*"]},
@@ -47,7 +47,9 @@ RULES = {
 
 @pytest.fixture
 def clients():
-    entries = {name: {"tokens": [token_hash(name), token_hash(f"{name}2")], **RIGHTS[name]} for name in RIGHTS}
+    entries = {
+        name: {"tokens": [token_hash(name), token_hash(f"{name}2")], **PERMISSIONS[name]} for name in PERMISSIONS
+    }
     return parse_clients(json.dumps(entries))
 
 
@@ -130,7 +132,7 @@ def test_all_spellings_get_the_same_decision(send, replica, action, target):
 @pytest.mark.parametrize(
     "name", ["other/../orders", "other%2F..%2Forders", "other/orders", "other%00", "other*", "Other", "others", "o"]
 )
-def test_allowed_name_leads_to_no_other(send, dependencies, name):
+def test_allowed_name_grants_no_other_counter(send, dependencies, name):
     assert send("POST", f"/increment/{name}", "other").status in (400, 403, 404)
     assert etcd_calls(dependencies) == 0
 
@@ -138,16 +140,16 @@ def test_allowed_name_leads_to_no_other(send, dependencies, name):
 def test_refusal_names_client_and_counter_only(send):
     assert send("POST", "/increment/orders?by=777", "shop", Idempotency_Key="k").status == 200
 
-    repeats = [send("POST", "/increment/orders?by=777", token, Idempotency_Key="k") for token in ("other", "wrong")]
+    retries = [send("POST", "/increment/orders?by=777", token, Idempotency_Key="k") for token in ("other", "wrong")]
 
-    assert [json.loads(repeat.text) for repeat in repeats] == [
+    assert [json.loads(retry.text) for retry in retries] == [
         {"message": "The client 'other' may not increment the counter 'orders'.", "outcome": "not_counted"},
         {"message": "No client has this token. Send the token, not its hash.", "outcome": "not_counted"},
     ]
 
 
 @pytest.mark.parametrize("headers", [{}, {"Idempotency_Key": "a"}])
-def test_earlier_requests_give_no_rights(send, headers):
+def test_earlier_requests_grant_no_permissions(send, headers):
     """The server has a fast path for requests that resemble the previous one on their connection."""
     requests = [
         ("orders", "shop", 200),
@@ -190,7 +192,7 @@ def test_without_clients_authorization_is_ignored(send):
 
 @pytest.mark.parametrize("size", [1, 2, 3, 10])
 @pytest.mark.parametrize("prefix", ["", "i", "orders", "ordersX", "tick", "tickets-", "tickets-b", "other"])
-def test_pages_are_full_and_only_readable(send, replica, monkeypatch, size, prefix):
+def test_pages_are_filled_with_readable_counters(send, replica, monkeypatch, size, prefix):
     readable = ["", "invoices", "orders", "tickets-", "tickets-a", "tickets-b", "tickets-b2"]
     for name in [*readable, "a", "b", "c", "invoices2", "orders2", "other", "tickets", "tickets.", "z"]:
         replica.increment(name).result()

@@ -15,7 +15,7 @@ MEDIA_PROBLEM = "application/problem+json"
 
 
 @pytest.mark.parametrize("path", [*PATHS[1:], *NAMED])
-def test_answers_are_json_and_must_not_be_cached(client, path):
+def test_responses_are_json_and_must_not_be_cached(client, path):
     result = client.simulate_get(path)
     assert (result.status_code, result.headers["content-type"]) == (200, "application/json")
     assert result.headers["cache-control"] == "no-store"
@@ -76,7 +76,7 @@ def test_options_lists_methods_and_others_return_405(client, replica, path, allo
         assert head.headers["content-length"] == get.headers["content-length"]
 
 
-def test_request_id_is_in_answer_and_log(client, caplog, monkeypatch):
+def test_request_id_is_in_response_and_log(client, caplog, monkeypatch):
     monkeypatch.setattr(caplog.handler, "formatter", JsonFormatter("pod-1"))
     with caplog.at_level(logging.DEBUG, "counter.http"):
         ids = [

@@ -101,7 +101,7 @@ def test_other_bodies_are_ignored(client, content_type, body):
 
 
 @pytest.mark.parametrize("body", [{"event": "order", "by": "alice"}, {"by": 10}, {"limit": 500}])
-def test_body_is_ignored_beside_by_in_the_address(client, body):
+def test_body_is_ignored_if_url_has_by(client, body):
     assert post(client, "by=2", JSON, json.dumps(body)).json["value"] == 2
 
 
@@ -167,7 +167,7 @@ def test_garbled_parameter_is_refused(client, replica, query):
     "query",
     ["sort_by=2", "page[limit]=2", "a=b&amp;c=2", "next=%2F%3Fa%3Db%26limit%3D2", "limit=5&amp;limit=5", "by2=2"],
 )
-def test_parameters_of_others_are_not_garbled(client, query):
+def test_unrelated_parameters_are_not_reported_as_garbled(client, query):
     assert post(client, query).json["value"] == 1
 
 

@@ -156,7 +156,7 @@ def test_odd_request_gets_expected_statuses(connection, replica, sent, answers):
         b"Content-Length: s3cret",
     ],
 )
-def test_neither_answer_nor_log_quotes_a_header(connection, caplog, lines):
+def test_neither_response_nor_log_quotes_a_header(connection, caplog, lines):
     caplog.set_level("DEBUG")
     connection.sendall(b"POST /increment HTTP/1.1\r\n" + lines + b"\r\n" + HOST + b"\r\n")
     connection.shutdown(socket.SHUT_WR)

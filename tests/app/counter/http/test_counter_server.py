@@ -78,7 +78,7 @@ class RunningServer:
 
 
 @dataclass(frozen=True)
-class Answer:
+class Response:
     status: int
     headers: Message
     body: bytes
@@ -97,16 +97,16 @@ class Client:
             lines.append(f"Content-Length: {len(body)}")
         self.connection.sendall("\r\n".join([*lines, "", ""]).encode() + body)
 
-    def read_answer(self):
+    def read_response(self):
         """Read the next response."""
         status = int(self._received.readline().split()[1])
         headers = http.client.parse_headers(self._received)
-        return Answer(status, headers, self._received.read(int(headers["Content-Length"])))
+        return Response(status, headers, self._received.read(int(headers["Content-Length"])))
 
     def status_and_body(self):
         """Read the next response, and return its status and body."""
-        answer = self.read_answer()
-        return answer.status, answer.body
+        response = self.read_response()
+        return response.status, response.body
 
     def is_closed(self):
         """Whether the server closes the connection without sending more."""
@@ -129,10 +129,10 @@ def running(monkeypatch):
 
 def test_one_connection_serves_many_requests(running):
     client = running.request("/quick")
-    answer = client.read_answer()
-    assert (answer.status, answer.body) == (200, b"quick")
+    response = client.read_response()
+    assert (response.status, response.body) == (200, b"quick")
     names = ["Cache-Control", "Connection", "Content-Length", "Content-Type", "Date", "X-Request-Id"]
-    assert sorted(answer.headers) == names
+    assert sorted(response.headers) == names
     for body in (b"one", b"two"):
         client.send_request("/quick", body=body)
         assert client.status_and_body() == (200, body)
@@ -147,10 +147,10 @@ def test_pipelined_requests_are_answered_in_order(running):
     client.connection.sendall(GET % b"/slow" + quick * 500 + GET % b"/nothing" + GET % b"/quick")
     running.wait_for_slow_requests(1)
     running.slow_work[0].set_result(b"slow")
-    answers = [client.read_answer() for _ in range(503)]
-    assert [answer.status for answer in answers] == [200] * 501 + [404, 200]
-    assert answers[0].body == b"slow"
-    assert len({answer.headers["X-Request-Id"] for answer in answers}) == 503, (
+    responses = [client.read_response() for _ in range(503)]
+    assert [response.status for response in responses] == [200] * 501 + [404, 200]
+    assert responses[0].body == b"slow"
+    assert len({response.headers["X-Request-Id"] for response in responses}) == 503, (
         "identical requests each get their own response"
     )
 
@@ -214,7 +214,7 @@ def test_rejected_client_can_read_error_while_sending(running, monkeypatch):
     wait_until(lambda: not running.server.connections)
 
 
-def test_metrics_have_every_answer_and_its_duration(running, monkeypatch):
+def test_metrics_have_every_response_and_its_duration(running, monkeypatch):
     client = running.request("/slow")
     running.wait_for_slow_requests(1)
     time.sleep(0.1)
@@ -233,7 +233,7 @@ def test_metrics_have_every_answer_and_its_duration(running, monkeypatch):
 @pytest.mark.parametrize(
     ("limit", "sent"), [("_ARRIVAL_TIMEOUT", b"GET /quick HTTP/1.1\r\nHost: "), ("_IDLE_TIMEOUT", b"")]
 )
-def test_only_silent_clients_are_disconnected_after_timeout(running, monkeypatch, limit, sent):
+def test_only_inactive_clients_are_disconnected_after_timeout(running, monkeypatch, limit, sent):
     waiting, slow = running.request("/slow"), running.connect()
     slow.connection.sendall(sent)
     monkeypatch.setattr(server, limit, 0.1)
@@ -260,11 +260,11 @@ def test_idle_connections_are_closed_when_crowded(running, monkeypatch):
     assert idle[0].is_closed()
 
 
-def test_old_connection_is_closed_after_last_answer(running, monkeypatch):
+def test_old_connection_is_closed_after_last_response(running, monkeypatch):
     monkeypatch.setattr(connection, "_LIFETIME", (0.0, 0.0))
     client = running.connect()
     client.connection.sendall(GET % b"/quick" * 3)
-    assert [client.read_answer().headers["Connection"] for _ in range(3)] == ["keep-alive", "keep-alive", "close"]
+    assert [client.read_response().headers["Connection"] for _ in range(3)] == ["keep-alive", "keep-alive", "close"]
     assert client.is_closed()
 
 
@@ -274,8 +274,8 @@ def test_stopping_server_answers_waiting_clients(running):
     running.server.stop()
     wait_until(lambda: refuses_connections(running))
     running.slow_work[0].set_result(b"slow")
-    answer = client.read_answer()
-    assert (answer.body, answer.headers["Connection"]) == (b"slow", "close")
+    response = client.read_response()
+    assert (response.body, response.headers["Connection"]) == (b"slow", "close")
     assert client.is_closed()
     assert idle.is_closed()
     running.thread.join(TIMEOUT)
@@ -289,8 +289,8 @@ def test_draining_server_serves_but_closes_connections(running, monkeypatch):
     running.server.stop()
     for client in (old, running.connect()):
         client.send_request("/quick")
-        answer = client.read_answer()
-        assert (answer.body, answer.headers["Connection"]) == (b"quick", "close")
+        response = client.read_response()
+        assert (response.body, response.headers["Connection"]) == (b"quick", "close")
         assert client.is_closed()
     running.server.stop()
     wait_until(lambda: refuses_connections(running))

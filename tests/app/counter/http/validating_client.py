@@ -13,11 +13,11 @@ class ValidatingClient(TestClient):
         operations = paths.get(path) or paths.get(f"{path.rpartition('/')[0]}/{{name}}", {})
         operation = operations.get("get") or operations.get("post")
         if operation is not None and method in ("GET", "POST") and result.status_code != 405:
-            validate_answer(result, operation["responses"], document["components"]["responses"])
+            validate_response(result, operation["responses"], document["components"]["responses"])
         return result
 
 
-def validate_answer(result, responses, shared_responses):
+def validate_response(result, responses, shared_responses):
     description = responses.get(str(result.status_code), responses["default"])
     if "$ref" in description:
         description = shared_responses[description["$ref"].rpartition("/")[2]]

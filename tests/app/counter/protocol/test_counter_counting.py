@@ -14,14 +14,14 @@ from counter.protocol.inbox import Inbox, PendingIncrement
 
 def test_shared_transaction_does_not_hide_other_replicas_increments(store, monkeypatch):
     monkeypatch.setattr(epoch_joiner, "follow_in_background", lambda _: None)  # the watch is late
-    leader = EpochJoiner(store, "leader")
-    receipt = leader.step([])
+    committer = EpochJoiner(store, "committer")
+    receipt = committer.step([])
     others = [Batch(receipt.key, receipt.revision, 0, [Increment()])]
 
     def send(batch):
         if not others:
-            return None  # the leader is gone
-        return commit(leader.epoch_state, [batch, others.pop()])[batch.receipt]
+            return None  # the committer is gone
+        return commit(committer.epoch_state, [batch, others.pop()])[batch.receipt]
 
     inbox = Inbox()
     counting = CountingLoop(EpochJoiner(store, "other"), inbox, send, lambda: None, Metrics())
@@ -40,11 +40,11 @@ def test_member_that_refuses_batches_together_accepts_each_alone(store, monkeypa
     monkeypatch.setattr(epoch_joiner, "follow_in_background", lambda _: None)
     monkeypatch.setattr(store, "max_operations", max_operations)
     inbox = Inbox()
-    counting = CountingLoop(EpochJoiner(store, "leader"), inbox, Mock(return_value=None), lambda: None, Metrics())
+    counting = CountingLoop(EpochJoiner(store, "committer"), inbox, Mock(return_value=None), lambda: None, Metrics())
     counting.step()
     others = [EpochJoiner(store, name).step([]) for name in ("a", "b")]
     outcomes = [inbox.submit_batch(Batch(each.key, each.revision, 0, _keyed_increments(each.key))) for each in others]
-    for increment in (increments := _keyed_increments("leader")):
+    for increment in (increments := _keyed_increments("committer")):
         inbox.add(increment)
     before = store.transactions
     counting.step()

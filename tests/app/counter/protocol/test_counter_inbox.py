@@ -28,7 +28,7 @@ def test_increment_is_settled_once_and_calls_back():
 def test_increment_in_doubt_is_not_marked_replayed():
     increment = PendingIncrement(result_key=b"k1")
     increment.is_in_doubt = True
-    increment.settle_repeat(1)
+    increment.settle_retry(1)
     assert (increment.outcome, increment.is_replayed) == (1, False)
 
 

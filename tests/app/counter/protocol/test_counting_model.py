@@ -10,7 +10,7 @@ from tests.app.counter.protocol.mutations import RULES
 from tests.app.counter.protocol.world import KnownLimitError, ViolationError, run_schedule
 
 # Removing one of these rules usually causes a violation within a hundred schedules, which shows that the model works.
-QUICKLY_MISSED_RULES = (
+QUICKLY_DETECTED_RULES = (
     "a commit compares the receipts",
     "a commit compares the totals",
     "a commit compares that no key has a result",
@@ -50,7 +50,7 @@ def test_random_schedules_count_exactly(part):
     assert event_counts["count epoch goes on"] > 0
 
 
-@pytest.mark.parametrize("rule", QUICKLY_MISSED_RULES)
+@pytest.mark.parametrize("rule", QUICKLY_DETECTED_RULES)
 def test_model_notices_a_missing_rule(rule):
     with RULES[rule](), pytest.raises(ViolationError):  # noqa: PT012
         for number in range(2000):

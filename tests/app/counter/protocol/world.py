@@ -51,7 +51,7 @@ INCREMENTS_ABOVE = [("a", 1, None, None), ("a", 2, "5", None), ("a", 1, None, 8)
 
 # The relative frequency of each event. Each fault is enabled in only some of the schedules.
 RATES = {"advance a call": 24, "take a step": 5, "increment": 3, "read": 2, "lose etcd": 3, "time out": 1}
-FAULTS = {"end a lease": 0.5, "forget a result": 0.2, "hang": 1, "crash": 1, "leave": 0.5, "go back": 0.2}
+FAULTS = {"end a lease": 0.5, "forget a result": 0.2, "hang": 1, "crash": 1, "leave": 0.5, "roll back": 0.2}
 FAULTS |= {"compact": 0.5, "lower a total": 1, "increment above": 2, "lose everything": 0.3}
 
 MAX_FINAL_STEPS = 3_000
@@ -178,10 +178,10 @@ class Replica:
 
     def send(self, batch: Batch) -> Any:
         """Send a batch to a random replica, because any replica may be mistaken about which one is the committer."""
-        leader = self.world.committer or self.world.pick([None, None, *self.world.replicas])
-        if leader in (None, self):
+        committer = self.world.committer or self.world.pick([None, None, *self.world.replicas])
+        if committer in (None, self):
             return None
-        return self.world.current_process.make_call("send", partial(leader.receive, batch))
+        return self.world.current_process.make_call("send", partial(committer.receive, batch))
 
     def receive(self, batch: Batch) -> Future:
         if not self.knows_above:
@@ -637,7 +637,7 @@ class World:
             self.start(replica, "follow", replica.follow_once)
         elif event in ("increment", "increment above", "read") and not replica.is_leaving:
             self._send_request(event, replica)
-        elif event in ("lose etcd", "go back"):
+        elif event in ("lose etcd", "roll back"):
             self._lose_etcd_after_events(event, replica)
         elif event == "lose everything":
             self.lose_everything()
@@ -724,7 +724,7 @@ class World:
         newest = self.history.states[-max(revisions_since_complete, 1) :]
         sources = [each for each in (newest, self._all_states(), [NOTHING]) if each]
         chosen = self.rng.choices(sources, [18, 2, 1][: len(sources)])[0]
-        self.lose_etcd(*self.pick(chosen), back=event == "go back")
+        self.lose_etcd(*self.pick(chosen), back=event == "roll back")
 
     def finish(self) -> None:
         """Run all remaining work without further faults. Raises ViolationError if the work never finishes."""
@@ -761,7 +761,7 @@ class World:
         if self._totals()["a"] < total:
             raise ViolationError("new replicas continue from a smaller total")
 
-    def delete_counter_and_repeat_keys(self) -> None:
+    def delete_counter_and_retry_keys(self) -> None:
         """Delete a counter, and retry its idempotency keys. The retries must not get their old values."""
         self.has_lowered_total = True
         self.etcd.delete(keys.total_key("a"))
@@ -770,10 +770,10 @@ class World:
         for name, by, key, _ in INCREMENTS:
             result_key = keys.result_key(name, key or "")
             if result_key in self.etcd.values:
-                repeat = PendingIncrement(name, by, result_key)
-                self.pick([each for each in self.replicas if each.is_alive]).inbox.add(repeat)
+                retry = PendingIncrement(name, by, result_key)
+                self.pick([each for each in self.replicas if each.is_alive]).inbox.add(retry)
                 self.finish()
-                if isinstance(repeat.outcome, int):
+                if isinstance(retry.outcome, int):
                     raise ViolationError("a key of a deleted counter gets its old value")
 
     def count_beside_blocked_client(self) -> None:
@@ -840,7 +840,7 @@ def run_schedule(seed: str, event_counts: Counter) -> None:
                 world.do_event(event)
             world.finish()
             if rng.random() < 0.2:
-                world.pick([world.lower_total_and_restart_replicas, world.delete_counter_and_repeat_keys])()
+                world.pick([world.lower_total_and_restart_replicas, world.delete_counter_and_retry_keys])()
             elif rng.random() < 0.1:
                 world.count_beside_blocked_client()
         finally:

@@ -98,7 +98,7 @@ DAY = 24 * 60 * 60
 
 
 @pytest.mark.parametrize(
-    ("authority_days", "backup_days", "words"),
+    ("ca_days", "backup_days", "words"),
     [
         (3000, 91, []),
         (3000, 89, ["expire soon for backup. The first expires on 1970-03-31.", "`pulumi up`"]),
@@ -106,7 +106,7 @@ DAY = 24 * 60 * 60
         (3000, -1, ["have expired for backup.", "Don't restart any pod"]),
     ],
 )
-def test_certificate_is_reported_90_days_ahead(authority_days, backup_days, words):
-    ends = {"etcd-0": authority_days * DAY, "backup": backup_days * DAY}
-    sentences = [*of_certificates(authority_days * DAY, ends, now=0)]
+def test_certificate_is_reported_90_days_ahead(ca_days, backup_days, words):
+    ends = {"etcd-0": ca_days * DAY, "backup": backup_days * DAY}
+    sentences = [*of_certificates(ca_days * DAY, ends, now=0)]
     assert [each in sentence for each, sentence in zip(words, sentences, strict=True)] == [True] * len(words)

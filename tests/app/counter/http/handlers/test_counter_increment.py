@@ -4,7 +4,7 @@ from counter.metrics import failure_label
 from counter.protocol.inbox import IncrementFailure, PendingIncrement
 from etcd import keys
 
-IN_ADVANCE = {
+PREFETCH_HEADERS = {
     "Purpose": "prefetch",
     "Sec-Purpose": "prefetch;prerender",
     "X-Sec-Purpose": "prefetch",
@@ -75,7 +75,7 @@ def test_all_reserved_numbers_are_above(client):
     assert client.simulate_post("/increment?above=100&by=10").json == expected_body(110, first=101)
 
 
-def test_above_over_the_limit_raises_nothing(client):
+def test_above_beyond_limit_leaves_total_unchanged(client):
     assert values(client, "/increment") == [1]
     refused = client.simulate_post("/increment?above=500&limit=500")
     message = "not counted: the total is 1, and 1 more than 500 (`above`) would exceed the limit 500."
@@ -83,7 +83,7 @@ def test_above_over_the_limit_raises_nothing(client):
     assert values(client, "/increment", "/increment?above=499&limit=500") == [2, 500]
 
 
-def test_repeat_keeps_its_value_despite_larger_above(client):
+def test_retry_keeps_its_value_despite_larger_above(client):
     assert values(client, "/increment?above=10", "/increment?above=20", Idempotency_Key="a") == [11, 11]
     assert values(client, "/increment") == [12]
 
@@ -96,7 +96,7 @@ def test_key_counts_once_per_counter(client):
 
 
 @pytest.mark.parametrize("is_remembered", [True, False])
-def test_only_a_repeat_is_marked_as_replayed(client, replica, monkeypatch, is_remembered):
+def test_only_a_retry_is_marked_as_replayed(client, replica, monkeypatch, is_remembered):
     if not is_remembered:
         monkeypatch.setattr(replica.epoch_state.__class__, "result", lambda *_: None)
     answers = [client.simulate_post("/increment?by=2", headers={"Idempotency-Key": key}) for key in "aab"]
@@ -106,8 +106,8 @@ def test_only_a_repeat_is_marked_as_replayed(client, replica, monkeypatch, is_re
 
 def test_key_with_another_by_returns_422(client):
     client.simulate_post("/increment", headers={"Idempotency-Key": "a"})
-    repeat = client.simulate_post("/increment", params={"by": 2}, headers={"Idempotency-Key": "a"})
-    assert repeat.status_code == 422
+    retry = client.simulate_post("/increment", params={"by": 2}, headers={"Idempotency-Key": "a"})
+    assert retry.status_code == 422
     assert values(client, "/increment") == [2]
 
 
@@ -127,7 +127,7 @@ def test_key_with_another_by_returns_422(client):
         ("/increment?a=b&by=5&by=6", {}, 400, "'by=5&by=6', but must have `by` once"),
         ("/increment", {"Idempotency-Key": "a b"}, 400, "'a b', but must be 1 to 255 visible characters"),
         ("/increment", {"X-Idempotency-Key": "undefined"}, 400, "'undefined', but must differ from increment to"),
-        *[("/increment", {name: value}, 403, "not in advance") for name, value in IN_ADVANCE.items()],
+        *[("/increment", {name: value}, 403, "not in advance") for name, value in PREFETCH_HEADERS.items()],
     ],
 )
 def test_invalid_request_error_says_what_is_valid(client, replica, path, headers, status, expected):
@@ -151,7 +151,7 @@ def test_key_above_the_total_returns_409(client, store):
     assert "the counter was deleted" in result.json["message"]
 
 
-def test_key_may_have_an_x_before_it(client):
+def test_key_header_may_have_x_prefix(client):
     assert values(client, "/increment", "/increment", X_Idempotency_Key="a") == [1, 1]
     assert values(client, "/increment", Idempotency_Key="a") == [1]
     assert values(client, "/increment", Idempotency_Key="b", X_Idempotency_Key="a") == [2]

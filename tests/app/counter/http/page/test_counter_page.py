@@ -62,7 +62,7 @@ def test_policy_allows_only_own_style_and_script(page, element, directive):
     assert policy["connect-src"] == "'self'"
 
 
-def test_page_uses_only_relative_addresses(page):
+def test_page_uses_only_relative_urls(page):
     """An ingress may serve the page under any path."""
     addresses = re.findall(r"""(?:src|href|url\(|from|fetch\()\s*=?\s*["'`]([^"'`]*)""", page.text)
     assert [address for address in addresses if not address.startswith(("${BASE_URL}", "data:image/svg+xml"))] == [
