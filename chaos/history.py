@@ -79,7 +79,7 @@ def examine(answers: Sequence[Answer], before: int, after: int) -> Verdict:
         "returned for several increments": duplicates,
         f"returned, but the total went from {before} to {after}": outside,
         "older than a value that was returned before the request": _stale_values(with_value, first_sent),
-        "returned to a repeat whose first answer had another value": _changed_retries(with_value),
+        "returned to a retry whose first response had another value": _changed_retries(with_value),
     }
     problems = [
         f"{problem}: {_shortened(sorted(numbers))}" for problem, numbers in numbers_by_problem.items() if numbers

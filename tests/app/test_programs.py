@@ -40,7 +40,7 @@ def test_help_and_errors_name_environment_variables(program):
 def test_controller_without_service_account_exits():
     process = start("-m", "controller", **CONTROLLER)
     output, _ = process.communicate(timeout=60)
-    assert (process.returncode, output.partition(": ")[0]) == (1, "the pod has no account for Kubernetes")
+    assert (process.returncode, output.partition(": ")[0]) == (1, "the pod has no Kubernetes service account")
 
 
 def test_backup_serves_without_etcd(tmp_path, unused_ports):

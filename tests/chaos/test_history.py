@@ -36,7 +36,7 @@ def test_exact_history_has_no_problems(answers):
         ([*EXACT, answer(14)], "returned, but the total went from 10 to 13: 14"),
         ([answer(11), answer(12)], "1 counted without a request"),
         ([answer(11), answer(12), answer(may_count=False)], "1 counted without a request"),
-        ([answer(11, "a"), answer(12), answer(13, "a", sent=3, ended=4)], "returned to a repeat"),
+        ([answer(11, "a"), answer(12), answer(13, "a", sent=3, ended=4)], "returned to a retry"),
         ([answer(12), answer(11, sent=3, ended=4), answer(13, sent=3, ended=4)], "older than a value"),
     ],
 )

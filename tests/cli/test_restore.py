@@ -125,9 +125,12 @@ def test_restore_warns_about_unreachable_bucket(run, backup, capsys, bucket, war
 
 def test_restore_warns_while_backup_loads_data(run, kube, backup, capsys):
     kube.put(named("Deployment", NAMESPACE, "etcd-backup"))
-    backup.overview = Mock(side_effect=SnapshotError("backup is looking for newer data"))
+    backup.overview = Mock(side_effect=SnapshotError("the backup service is checking its bucket for newer data"))
     assert run("restore", "--empty", "--count=continue", "--yes") == 0
-    assert "may discard them (etcd-backup: backup is looking for newer data)" in capsys.readouterr().err
+    assert (
+        "may discard them (etcd-backup: the backup service is checking its bucket for newer data)"
+        in capsys.readouterr().err
+    )
 
 
 @pytest.mark.usefixtures("backup")

@@ -108,9 +108,9 @@ def test_overwritten_file_keeps_its_mode(run, tmp_path, mode):
 
 def test_failed_last_snapshot_causes_a_warning(kube, backup, capsys):
     assert local_backup.take_last_snapshot(kube, NAMESPACE)
-    backup.take_snapshot = Mock(side_effect=SnapshotError("no member can give a snapshot"))
+    backup.take_snapshot = Mock(side_effect=SnapshotError("no member could provide a snapshot"))
     assert not local_backup.take_last_snapshot(kube, NAMESPACE)
     assert capsys.readouterr().out.splitlines() == [
         "snapshot snapshot-of-down is saved: count 12, 2 named counters with a sum of 318",
-        "warning: no snapshot of the current data was taken: etcd-backup: no member can give a snapshot",
+        "warning: no snapshot of the current data was taken: etcd-backup: no member could provide a snapshot",
     ]

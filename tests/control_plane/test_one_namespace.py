@@ -93,7 +93,9 @@ def test_missing_namespace_is_named(make, team, command):
     settings = ONE_NAMESPACE | {"namespace": "mistyped"}
 
     assert "The namespace mistyped does not exist, so nothing was changed" in make(command, "b", **settings)
-    assert "The namespace mistyped does not exist, or your account may not" in make(command, "b", **settings, **team)
+    assert "The namespace mistyped does not exist, or your account lacks permission" in make(
+        command, "b", **settings, **team
+    )
 
 
 @pytest.mark.parametrize("order", [("true", "false", "true", "false"), ("false", "true", "false", "true")])

@@ -91,7 +91,7 @@ def test_move_to_the_same_node_fails(stack, move):
 
     stack.nodes.add("d", pods=0)  # only the scheduler knows that this node has no capacity
     wait_for("the new node", lambda: len(placement.read(stack.kube, stack.namespace).available_nodes) == 4)
-    with pytest.raises(CommandError, match=f"has landed on node {node_of(stack, 1)} in zone ., where it was before"):
+    with pytest.raises(CommandError, match=f"was scheduled on node {node_of(stack, 1)} in zone ., where it was before"):
         move(1)
 
 

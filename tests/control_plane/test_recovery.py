@@ -43,7 +43,7 @@ def test_fail_back_replaces_forgotten_objects(new_stack):
     forget_resources(new_stack)
     assert "(#remove-a-deployment-without-pulumi) in `OLD`" in steps(RUNBOOK, "Fail back")[1]
     removal = steps(RUNBOOK, "Remove a deployment without Pulumi").values()
-    with pytest.raises(CommandError, match="exists and this engine did not make it"):
+    with pytest.raises(CommandError, match="exists and this engine did not create it"):
         new_stack.up()
 
     new_stack.shell(script(*removal, CONTEXT=CONTEXT, NAMESPACE=new_stack.namespace))

@@ -60,7 +60,7 @@ def test_failed_check_keeps_labels_of_namespaces(stack, warnings, monkeypatch):
         stack.up()
 
     assert marks(stack) == before
-    assert sum("can't be asked" in each for each in warnings) == 2
+    assert sum("Could not query" in each for each in warnings) == 2
 
 
 def test_failed_check_marks_no_namespace_of_a_team(new_stack, monkeypatch):
@@ -131,7 +131,7 @@ def test_replica_that_outlasts_its_grace_is_named(stack, warnings):
 
     stack.apply()
 
-    assert [each for each in warnings if each.startswith(f"The old replica {pod.name} has not ended")]
+    assert [each for each in warnings if each.startswith(f"The old replica {pod.name} has not terminated")]
 
 
 def test_up_and_status_name_command_that_starts_etcd(stack, warnings):

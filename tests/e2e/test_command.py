@@ -25,7 +25,7 @@ def installation(tmp_path_factory):
 @pytest.fixture(scope="module")
 def kubeconfig(installation, system):
     """Return the kubeconfig of a user who has only the documented permissions, and can list StatefulSets."""
-    [role] = blocks(CHECKOUT / "docs/command.md", "Rights")
+    [role] = blocks(CHECKOUT / "docs/command.md", "Permissions")
     (installation / "role.yaml").write_text(role)
     system.kubectl("apply", f"--filename={installation / 'role.yaml'}")
     system.kubectl("create", "serviceaccount", "operator")
@@ -94,7 +94,7 @@ def test_deleted_counter_is_restored_from_an_export(ha_counter, system):
     assert re.search(r"(?m)^Counters  \S+ [\d,]+", ha_counter("status"))
     for source in ([name], ["--file", "orders.db"]):
         question = ha_counter("restore", *source, "--count", "back", exit_code=1)
-        assert re.search(r"(?m)^  invoices-2019 +1,240 now, +1,200 there$", question)
+        assert re.search(r"(?m)^  invoices-2019 +1,240 now, +1,200 in the (snapshot|file)$", question)
 
     assert ha_counter("restore", "--file", "orders.db", "--count", "back", "--yes").startswith("restored: ")
     assert totals() == {"invoices-201": 7, "invoices-2019": 1200}
@@ -117,7 +117,7 @@ def test_impersonated_reader_cannot_delete(installation, system, tmp_path):
         system.kubectl("delete", "role/reader", "rolebinding/reader")
 
     assert 'User "reader" cannot' in done.stderr
-    assert "You need the rights `get` and `create` on pods/exec" in done.stderr
+    assert "You need the permissions `get` and `create` on pods/exec" in done.stderr
     assert system.get_json("/fetch/guarded")["value"] == 1
 
 

@@ -78,7 +78,7 @@ def test_page_counts_clicks_and_follows_total(system, tmp_path):
         page.driver.execute_script(LOSE_AN_ANSWER)
         time.sleep(1)
         page.button().click()
-        wait_for("that it asks again", lambda: "Asking again" in page["message"])
+        wait_for("that it asks again", lambda: "Retrying" in page["message"])
         page.driver.execute_script("window.looked = true")
         wait_for("that it counted once", lambda: page["message"] == f"Yours is {count + 4:,}.")
         assert system.fetch_total() == count + 4
@@ -169,9 +169,9 @@ def test_refused_retry_may_have_been_counted(address_with_clients, tmp_path):
         wait_for("the total", lambda: page.count() == 0)
         page.driver.execute_script(LOSE_AN_ANSWER)
         page.button().click()
-        wait_for("that it asks again", lambda: "Asking again" in page["message"] and page.count() == 1)
+        wait_for("that it asks again", lambda: "Retrying" in page["message"] and page.count() == 1)
         page.driver.execute_script(f"{REMOVE_THE_TOKEN} window.looked = true")
-        wait_for("the doubt", lambda: page["message"].startswith("This click may have been counted, but its repeat"))
+        wait_for("the doubt", lambda: page["message"].startswith("This click may have been counted, but its retry"))
 
 
 @pytest.mark.skipif(not PICTURES, reason="`make pictures` takes them")

@@ -17,10 +17,10 @@ from tools.waiting import wait_for
 SECTIONS = sections((CHECKOUT / "docs" / "walk-through.md").read_text())
 
 # These sections have their own tests. The commands in all other sections are run unchanged.
-REPEAT = "Repeat an increment safely"
+REPEAT = "Retry an increment safely"
 INSIDE = "Inside a member"
 WITHOUT_ETCD = "Replicas are not ready without etcd"
-SNAPSHOT = "Backup takes a snapshot when the leader is terminated"
+SNAPSHOT = "The backup service takes a snapshot when the leader is terminated"
 IMAGE = "Change to a new image, and back"
 TYPED_UNCHANGED = [title for title in SECTIONS if title not in (REPEAT, INSIDE, WITHOUT_ETCD, SNAPSHOT, IMAGE)]
 

@@ -44,7 +44,9 @@ class Run:
         """Kill a program, and wait until it runs again."""
         process = self.process_of(name)
         os.kill(int(process), signal.SIGKILL)
-        wait_for("a restart", lambda: f"{name} (process {process}) was ended by SIGKILL, and runs " in self.output)
+        wait_for(
+            "a restart", lambda: f"{name} (process {process}) was killed by SIGKILL, and was restarted " in self.output
+        )
 
 
 @contextmanager
@@ -60,7 +62,7 @@ def started(folder, programs, port, *prefix, **environment):
         run = Run(process, port)
         threading.Thread(target=run.read, daemon=True).start()
         try:
-            wait_for("all of it", lambda: "Ctrl-C ends it." in run.output)
+            wait_for("all of it", lambda: "Press Ctrl-C to stop." in run.output)
             yield run
         finally:
             process.kill()

@@ -221,11 +221,11 @@ def test_restore_names_the_counters_that_go_back(start_cluster, start_backup, mo
 
     assert result.stderr.splitlines()[1:14] == [
         f"These counters in namespace {NAMESPACE} of context prod are ahead of the snapshot:",
-        "  added             5 now,   0 there",
-        "  credit-notes    351 now, 311 there",
-        *(f"  {name}    3 now,   2 there" for name in customers[-1009:-1001]),
+        "  added             5 now,   0 in the snapshot",
+        "  credit-notes    351 now, 311 in the snapshot",
+        *(f"  {name}    3 now,   2 in the snapshot" for name in customers[-1009:-1001]),
         "  and 1,001 more",
-        "The counters go back, and what was counted since then is lost.",
+        "The counters are rolled back to the restored totals, and all later increments are lost.",
     ]
-    assert result.stdout.startswith("restored: epoch 2\nThese counters are there now:\n  added ")
+    assert result.stdout.startswith("restored: epoch 2\nCurrent counters:\n  added ")
     assert result.stdout.endswith("  and 29,992 more\n")

@@ -76,7 +76,7 @@ def test_valid_certificate_is_not_taken_for_expired(member, identities):
 
 
 @pytest.mark.parametrize(
-    ("flaw", "words"), [(Flaw.EXPIRED, "have expired: those of etcd-0."), (None, "on: those of this replica, etcd-0.")]
+    ("flaw", "words"), [(Flaw.EXPIRED, "have expired for etcd-0."), (None, "expire soon for this replica, etcd-0.")]
 )
 def test_status_names_expired_and_expiring_certificates(member, identities, words):
     identity = identities.make("counter")

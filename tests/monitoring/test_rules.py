@@ -11,6 +11,7 @@ from prometheus_client import CollectorRegistry, generate_latest
 
 import backup.metrics
 import controller.metrics
+from counter.metrics import failure_label
 from counter.protocol.inbox import IncrementFailure
 from etcd.client import EtcdClient
 from etcd.endpoints import Endpoint
@@ -53,7 +54,7 @@ def test_rules_and_dashboard_use_existing_metrics():
 def test_every_outcome_that_is_our_fault_alerts():
     client_errors = {IncrementFailure.OTHER_BY, IncrementFailure.COUNTER_DELETED}
     watched = "|".join(re.findall(r'outcome=~?"(.*?)"', " ".join(alert["expr"] for alert in ALERTS.values())))
-    assert {outcome.name.lower() for outcome in set(IncrementFailure) - client_errors} <= set(watched.split("|"))
+    assert {failure_label(outcome) for outcome in set(IncrementFailure) - client_errors} <= set(watched.split("|"))
 
 
 def test_every_alert_has_firing_test():

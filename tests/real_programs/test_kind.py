@@ -108,7 +108,9 @@ def test_port_taken_by_another_program_is_reported(docker):
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
         kind.CONFIG.write_text(f"hostPort: {port}")
-        with pytest.raises(CommandError, match=f"port {port} is taken, and the kind cluster needs it: end what has it"):
+        with pytest.raises(
+            CommandError, match=f"port {port} is taken, and the kind cluster needs it: stop the program"
+        ):
             kind.up("kind-try", "")
         assert states(docker) == {}
 

@@ -33,7 +33,7 @@ def test_missing_backend_or_passphrase_is_named(project, login, home, monkeypatc
     if variable:
         monkeypatch.setenv(variable, login if variable == "PULUMI_BACKEND_URL" else PASSPHRASE)
 
-    with pytest.raises(CommandError, match=f"stack mine was made with the Pulumi CLI, and {reason}") as caught:
+    with pytest.raises(CommandError, match=f"stack mine was created with the Pulumi CLI, and {reason}") as caught:
         project.cli("mine").up()
 
     assert f"export PULUMI_BACKEND_URL={login} PULUMI_CONFIG_PASSPHRASE=...\n" in str(caught.value)

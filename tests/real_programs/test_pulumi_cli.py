@@ -78,7 +78,7 @@ def test_cli_failure_is_reported_without_changing_stack_file(cli, project, tmp_p
         with pytest.raises(CommandError, match=r"(?s)failed with exit code.*unable to open"):
             cli.up()
 
-    with pytest.raises(CommandError, match="`make status` says what pods lack"):
+    with pytest.raises(CommandError, match="`make status` shows why pods are not ready"):
         project.cli(fails="yes").up()
     assert project.stack_file("dev").read_bytes() == TRACKED
 

@@ -25,7 +25,7 @@ from ha_counter.kube.login_plugin import LoginPlugin
 # Timeouts, in seconds. They detect dead connections, for example after this machine has slept. The response timeout
 # allows for admission webhooks, which may take ten seconds.
 CONNECT_TIMEOUT = 5.0
-ANSWER_TIMEOUT = 30.0
+RESPONSE_TIMEOUT = 30.0
 
 # The number of connections to keep open, for the built-in engine's threads.
 _POOL_SIZE = 16
@@ -63,7 +63,7 @@ class Connection:
         headers = urllib3.HTTPHeaderDict({"Accept": "application/json", "Content-Type": content_type})
         for name, value in self._headers():
             headers.add(name, value.encode().decode("latin-1"))  # so that it is sent as UTF-8
-        timeout = urllib3.Timeout(connect=CONNECT_TIMEOUT, read=ANSWER_TIMEOUT)
+        timeout = urllib3.Timeout(connect=CONNECT_TIMEOUT, read=RESPONSE_TIMEOUT)
         response = self._pool.request(method, self.server + path, body=body, headers=headers, timeout=timeout)
         return response.status, response.data
 

@@ -21,10 +21,10 @@ def test_only_leader_gets_snapshot_before_it_stops(server):
     member = replace(member, backup_url=server.url)
     server.answers[SNAPSHOT_REQUEST] = [
         Answer(b'{"name": "snapshot-1", "count": 12}', 201),
-        Answer(b'{"description": "etcd12 does not lead."}', 409),
+        Answer(b'{"description": "etcd12 is not the leader."}', 409),
     ]
     assert request_snapshot(member) == "snapshot snapshot-1 is saved, with count 12"
-    assert request_snapshot(member).endswith("answers 409: etcd12 does not lead.")
+    assert request_snapshot(member).endswith("answers 409: etcd12 is not the leader.")
 
 
 def test_member_serves_until_it_may_stop(server):

@@ -59,5 +59,7 @@ def test_one_stopped_daemon_restarts_whole_machine(cluster, running):
 def test_timeout_names_folder_of_logs(cluster, monkeypatch):
     monkeypatch.setattr(daemons, "START_TIMEOUT", 0.0)
 
-    with pytest.raises(CommandError, match=f"not within 0 s: it answers; the logs are in {cluster.logs}"):
+    with pytest.raises(
+        CommandError, match=f"timed out after 0 s waiting for: it answers; the logs are in {cluster.logs}"
+    ):
         daemons.wait_until(cluster, "it answers", lambda: False)

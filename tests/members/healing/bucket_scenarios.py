@@ -154,7 +154,7 @@ def fail_back(deployment, rng):
         _deploy_again(deployment)
         _assert_members_wait(deployment)
         deployment.stop_backup()
-        _assert_members_wait(deployment, "backup does not answer")
+        _assert_members_wait(deployment, "the backup service does not answer")
         deployment.start_backup()
         _restore(deployment)
         _assert_continues_from(deployment, *histories)

@@ -82,7 +82,7 @@ def test_invalid_kubeconfig_names_line_without_quoting_it():
 
 
 def test_hanging_api_server_is_reported(tmp_path, monkeypatch):
-    monkeypatch.setattr(connection, "ANSWER_TIMEOUT", 0.01)
+    monkeypatch.setattr(connection, "RESPONSE_TIMEOUT", 0.01)
     with socket.socket() as silent_server:
         silent_server.bind(("127.0.0.1", 0))
         silent_server.listen()

@@ -125,11 +125,11 @@ def _http_error(outcome: IncrementFailure, name: str, *, is_etcd_full: bool) -> 
         case IncrementFailure.NO_ROOM:
             return falcon.HTTPTooManyRequests(
                 description="There is no room for more keys or counters now, so this increment was not counted. "
-                "Please repeat it later, with the same key."
+                "Please retry it later, with the same key."
             )
     return UnknownOutcomeError(
         falcon.HTTP_503,
-        description="unknown: repeat with the same Idempotency-Key. etcd did not confirm this increment, so it may or "
-        "may not have been counted. Without a key, a repeat may count twice."
+        description="unknown: retry with the same Idempotency-Key. etcd did not confirm this increment, so it may or "
+        "may not have been counted. Without a key, a retry may count twice."
         + (f" It {reason}." if is_etcd_full else ""),
     )

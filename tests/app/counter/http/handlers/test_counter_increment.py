@@ -185,7 +185,7 @@ def test_refused_problem_type_is_not_used(client):
     ("outcome", "status", "words"),
     [
         (IncrementFailure.NOT_COUNTED, 503, "not counted"),
-        (IncrementFailure.UNKNOWN, 503, "unknown: repeat with the same Idempotency-Key"),
+        (IncrementFailure.UNKNOWN, 503, "unknown: retry with the same Idempotency-Key"),
         (IncrementFailure.INVALID_TOTAL, 503, "not counted: etcd's key n/orders must be a whole number"),
         (IncrementFailure.NO_ROOM, 429, "no room for more keys or counters"),
     ],
