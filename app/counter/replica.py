@@ -37,8 +37,10 @@ CLIENT_TIMEOUT = 3.0
 # Seconds between checks for increments that have timed out.
 _TIMEOUT_CHECK_INTERVAL = 0.1
 
-# Seconds between checks that the receipt still exists while the replica is idle, and between keepalives of its lease.
+# An idle replica checks this often, in seconds, that its receipt still exists.
 _RECEIPT_CHECK_INTERVAL = 1.0
+
+# Seconds between keepalives of the receipt's lease.
 _KEEPALIVE_INTERVAL = 5.0
 
 # Seconds between passes that delete old results, whether or not the previous pass succeeded.

@@ -50,7 +50,7 @@ class Flaw(Enum):
 
     EXPIRED = auto()
     UNKNOWN_AUTHORITY = auto()
-    EXPIRED_AUTHORITY = auto()  # the identity trusts an expired CA certificate that has the same key
+    EXPIRED_AUTHORITY = auto()  # the identity trusts an expired certificate with the valid CA's key
     KEY_MISMATCH = auto()
     WITHOUT_KEY_IDENTIFIERS = auto()  # the CA certificate lacks them too, as on Amazon EKS
 

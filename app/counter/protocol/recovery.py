@@ -151,7 +151,7 @@ def has_all_values(epoch: int, restored: View, views: Sequence[View]) -> bool:
     merged_receipts = frozenset(itertools.chain.from_iterable(view.own for view in views))
     return (
         restored.epoch == epoch - 1  # else clients may have received values in between, which no replica merges
-        and bool(merged_receipts)  # else no replica knows what was counted after the restored data
+        and bool(merged_receipts)  # else no replica knows what was counted since the restored revision
         and newest.living <= merged_receipts  # else the last values of another replica may be missing
         and newest.since <= restored.at  # else results may be missing
     )

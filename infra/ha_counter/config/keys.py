@@ -195,8 +195,8 @@ KEYS = {
         only_with=("offsiteReadOnly", "false"),
     ),
     "offsiteReadOnly": Key(one_of("true", "false")),
-    # The minimum limits suit the controller, which needs the most to start: 1.1 s of CPU time within 60 s, and more
-    # than 64Mi of memory.
+    # The minimums come from the controller, whose startup is the most expensive. It needs 1.1 s of CPU time within
+    # 60 s, and more than 64Mi of memory.
     **{f"{workload}CpuRequest": Key(quantity("cores", "1m")) for workload in _WORKLOADS},
     **{f"{workload}CpuLimit": Key(quantity("cores", "50m")) for workload in _WORKLOADS},
     **{f"{workload}MemoryRequest": Key(quantity("bytes", "1Mi")) for workload in _WORKLOADS},

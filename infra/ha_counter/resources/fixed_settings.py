@@ -45,7 +45,7 @@ def verified_context(
     async def refuse_for_new_stack(args: pulumi.ResourceHookArgs) -> None:
         """Raise ValueError if the kubeconfig lacks the context, volumes are too small, or the namespace is taken.
 
-        Otherwise, the stack would store the wrong values, and refuse to change them later.
+        Without this check, the stack would store the wrong values, and refuse to change them later.
         """
         known_texts, inspected = await texts.future(), await inspection.future()
         if known_texts is None or inspected is None:

@@ -127,7 +127,7 @@ def _to_networks(exceptions: dict[str, list[str]], port: int) -> networking.Netw
 
 
 def _to_service_in(namespace: str | None) -> networking.NetworkPolicyEgressRuleArgs:
-    """Return an egress rule for all pods but ours in a namespace. None means our own namespace.
+    """Return an egress rule to other teams' pods in a namespace, or in our own namespace if `namespace` is None.
 
     The rule allows all ports, because policies apply to the pod's port, which may differ from the Service's port.
     """

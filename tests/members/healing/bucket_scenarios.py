@@ -215,7 +215,7 @@ def fail_back_to_snapshot(deployment, rng):
 
 
 def _recover_with_wrong_prefix(deployment):
-    """Lose the deployment, and count in a new one that has a wrong prefix. Returns both histories."""
+    """Lose the deployment, redeploy with a wrong prefix, and send increments. Returns both histories."""
     real = _count_and_upload(deployment, orders=100, invoices=1, refunds=3)
     lose_all_data(deployment)
     _deploy_again(deployment, OFFSITE_URL=f"s3://{BUCKET}/typo")

@@ -1,4 +1,4 @@
-"""Failures of exec and port forwards, against an API server on loopback. `tests/e2e` shows that they work."""
+"""Failures of exec and port forwards, against an API server on loopback. `tests/e2e` covers the successful cases."""
 
 import base64
 import hashlib

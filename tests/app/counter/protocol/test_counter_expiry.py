@@ -12,7 +12,7 @@ DAY = 24 * 3600.0
 
 @pytest.fixture
 def delete_old(store, clock, monkeypatch):
-    """Go through all results, without waiting."""
+    """Return a function that deletes all old results in one pass, without pausing between slices."""
     monkeypatch.setattr("time.time", clock)
     return lambda wait=lambda _: False: delete_old_results(Cluster(store, store.cluster), DAY, wait)
 

@@ -234,7 +234,7 @@ class Replica:
         with suppress(EtcdError, ReceiptLostError):
             largest_seen, seen_since = self.largest_seen.copy(), self.world.seen_since.get(increment.name)
             total = read_totals(state, receipt.key, [query])[query].get(increment.name, 0)
-            # If this has changed, the key may have been deleted when it was read.
+            # If `seen_since` has changed, the counter may not have existed at the time of the read.
             if seen_since == self.world.seen_since.get(increment.name):
                 self._check_seen(increment.name, total, largest_seen)
             self.world.return_value(state.epoch.count_epoch, increment, total, receipt.key)
