@@ -24,6 +24,9 @@ CONTAINERS = {
     "deployment/etcd-backup": "backup",
 }
 
+# Process 1 ignores SIGTERM unless it has a handler, and its pod would then use up the whole grace period.
+SIDECAR = "import signal; signal.signal(signal.SIGTERM, lambda *_: None); signal.pause()"
+
 
 class Team:
     """The commands of a team whose account has the ClusterRole `admin` in one namespace."""
@@ -89,7 +92,7 @@ def inject(team, proxy):
     """Do to the workloads what a platform's webhooks do to pods, and wait until all pods are replaced."""
     variables = {"HTTP_PROXY": proxy, "HTTPS_PROXY": proxy, "NO_PROXY": "localhost,127.0.0.1,.svc,.cluster.local"}
     image = team.counter.pods("counter")[0]["spec"]["containers"][0]["image"]
-    sidecar = {"name": "agent", "image": image, "command": ["sh", "-c", "trap exit TERM; sleep infinity & wait"]}
+    sidecar = {"name": "agent", "image": image, "command": ["python", "-c", SIDECAR]}
     for workload, container in CONTAINERS.items():
         ours = {"name": container, "env": [{"name": name, "value": value} for name, value in variables.items()]}
         patch = {"spec": {"template": {"spec": {"containers": [sidecar, ours]}}}}
@@ -148,7 +151,7 @@ def test_team_deploys_with_the_pulumi_cli(team):
 
     before, administrator = namespace(), team.counter.layout.environment
     team.shell("pulumi stack init shop; pulumi config set etcdTls false; pulumi config set etcdMembers 1")
-    team.shell("pulumi config rm-all namespace createNamespace snapshotVolume")
+    team.shell("pulumi config rm-all namespace createNamespace")
     assert "`createNamespace` to false" in team.shell("pulumi up && exit 1 || true")
 
     team.shell(script(blocks(ROOT / "docs/operations.md", "With only one namespace")[0], NAMESPACE=NAMESPACE))
