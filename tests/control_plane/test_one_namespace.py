@@ -6,9 +6,12 @@ import pulumi
 import pytest
 import yaml
 
+from ha_counter.errors import CommandError
 from ha_counter.kube.objects import namespace_object
 from tests.control_plane.control_plane import CONTEXT
 from tests.docs.pages import ROOT
+from tests.infra.configs import dev_config
+from tests.infra.program_run import run_program
 from tools.kube.kube import Kube
 from tools.waiting import wait_for
 
@@ -88,14 +91,15 @@ def test_default_tells_the_team_about_the_setting(make, new_stack, team, command
     assert make("up", "b", **team, **ONE_NAMESPACE) == ""  # the refused run left no fixed settings in the state
 
 
-@pytest.mark.parametrize("command", ["up", "program"])
-def test_missing_namespace_is_named(make, team, command):
-    settings = ONE_NAMESPACE | {"namespace": "mistyped"}
+def test_missing_namespace_is_named(make, kubeconfig, team):
+    settings = ONE_NAMESPACE | {"context": CONTEXT, "namespace": "mistyped"}
+    administrator = {"kubeconfig": str(kubeconfig)}
 
-    assert "The namespace mistyped does not exist, so nothing was changed" in make(command, "b", **settings)
-    assert "The namespace mistyped does not exist, or your account lacks permission" in make(
-        command, "b", **settings, **team
-    )
+    for account, ending in ((administrator, "so nothing was changed"), (team, "or your account lacks permission")):
+        message = f"The namespace mistyped does not exist, {ending}"
+        assert message in make("up", "b", **settings, **account)
+        with pytest.raises(CommandError, match=message):
+            run_program(dev_config() | settings | account)
 
 
 @pytest.mark.parametrize("order", [("true", "false", "true", "false"), ("false", "true", "false", "true")])

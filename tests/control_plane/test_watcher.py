@@ -16,7 +16,7 @@ from ha_counter.errors import CommandError
 from ha_counter.kube.objects import namespace_object
 from ops.engine import rollout
 from tests.control_plane.stack import image
-from tests.infra.configs import dev_config
+from tests.infra.configs import FIRST, dev_config
 from tests.infra.program_run import run_program
 from tools.commands import run
 from tools.waiting import wait_for
@@ -199,4 +199,5 @@ def test_unit_test_with_mocks_needs_no_deployment(new_stack, kubeconfig):
 def run_unchanged(stack, kubeconfig):
     """Run the program like a `pulumi up` whose state is up to date, so the engine neither reads nor changes objects."""
     place = {"context": stack.kube.context.name, "kubeconfig": str(kubeconfig), "namespace": stack.namespace}
-    return run_program(dev_config() | place)
+    fixed = FIRST["fixed-settings"] | {key: place[key] for key in ("context", "namespace")}
+    return run_program(dev_config() | place, stashed=FIRST | {"fixed-settings": fixed})
