@@ -10,7 +10,6 @@ from ha_counter.errors import CommandError
 from ha_counter.kube.objects import namespace_object
 from tests.control_plane.control_plane import CONTEXT
 from tests.docs.pages import ROOT
-from tests.infra.configs import dev_config
 from tests.infra.program_run import run_program
 from tools.kube.kube import Kube
 from tools.waiting import wait_for
@@ -99,7 +98,7 @@ def test_missing_namespace_is_named(make, kubeconfig, team):
         message = f"The namespace mistyped does not exist, {ending}"
         assert message in make("up", "b", **settings, **account)
         with pytest.raises(CommandError, match=message):
-            run_program(dev_config() | settings | account)
+            run_program({"registry": "localhost:5000"} | settings | account)
 
 
 @pytest.mark.parametrize("order", [("true", "false", "true", "false"), ("false", "true", "false", "true")])

@@ -40,6 +40,7 @@ class Team:
         self._environment = {
             **system.layout.environment,
             "KUBECONFIG": str(folder / "kubeconfig"),
+            "XDG_STATE_HOME": str(folder / "state"),
             "PULUMI_BACKEND_URL": folder.as_uri(),
             "PULUMI_CONFIG_PASSPHRASE": "of the team",
             "PULUMI_SKIP_CONFIRMATIONS": "true",
