@@ -52,7 +52,11 @@ class Controller(pulumi.ComponentResource):
         binding = rbac.RoleBinding(
             _NAME,
             metadata=metadata,
-            role_ref=rbac.RoleRefArgs(api_group="rbac.authorization.k8s.io", kind="Role", name=role.metadata.name),
+            # The ID of a new Role is unknown in a preview, so Pulumi skips the dry run of this binding. Without the
+            # Role, the API server would reject that dry run unless the account is a cluster administrator.
+            role_ref=rbac.RoleRefArgs(
+                api_group="rbac.authorization.k8s.io", kind="Role", name=role.id.apply(lambda _: role.metadata.name)
+            ),
             subjects=[
                 rbac.SubjectArgs(
                     kind="ServiceAccount", name=account.metadata.name, namespace=account.metadata.namespace
