@@ -1,4 +1,4 @@
-"""A warning for when so many members share one zone or node that losing it would break the quorum."""
+"""A warning if the loss of one zone or node would break the quorum."""
 
 import sys
 from contextlib import suppress

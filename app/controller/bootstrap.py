@@ -115,7 +115,7 @@ class _Situation:
 
     @property
     def is_quorum_lost(self) -> bool:
-        """Whether so many members have lost their data that the current epoch can never have a quorum again."""
+        """Whether too few members still have data for the current epoch to ever regain a quorum."""
         if not self.record.voters:
             return not self.not_answering and self.without_data == self.facts.members.keys()
         return 2 * len(self.without_data & self.record.voters) > len(self.record.voters)
