@@ -54,6 +54,9 @@ def start(
     layout.logs.mkdir(parents=True, exist_ok=True)
     lines = [
         "set -e",
+        # The kubelet mounts NFS with `python -m`, which imports from the working directory first. If that were this
+        # checkout, a later `make up` in another checkout would mix the modules of both.
+        "cd /",
         "mount --make-rshared /",
         *mounts,
         *(_restart_loop(layout, *program) for program in programs.items()),

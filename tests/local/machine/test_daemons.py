@@ -42,6 +42,12 @@ def test_daemon_enters_group_and_is_restarted(cluster, running, tmp_path):
     assert running
 
 
+def test_daemon_does_not_inherit_working_directory(cluster, running):
+    daemons.start(cluster, {"kubelet": ["sh", "-c", "pwd; kill $PPID"]})
+
+    assert wait_for_text(daemons.log_file(cluster, "kubelet"), r"(.*?)\n")[1] == "/"
+
+
 def test_one_stopped_daemon_restarts_whole_machine(cluster, running):
     programs = {name: ["sh", "-c", f"echo >> {cluster.state_folder}/{name}; kill $PPID"] for name in ("one", "two")}
     daemons.start(cluster, programs)
