@@ -69,13 +69,14 @@ def measure_growth(system: System, baseline_url: str, rounds: int, seconds: int)
         return measure()
 
     def with_counters(counters: int) -> Cost:
-        _write(system, "n/orders-", counters)
+        _run_script(system, _WRITE_KEYS, "n/orders-", str(counters))
         return measure(path="/increment/orders-NUMBER", counters=counters)
 
     def with_keys(keys: int) -> Cost:
-        _write(system, "k", keys)
+        _run_script(system, _WRITE_KEYS, "k", str(keys))
         return measure()
 
+    _run_script(system, _DELETE_RESULTS)  # earlier runs with idempotency keys have stored them
     curves: Curves = {}
     curve("connections", (50, 1000, 2500), measure)
     # These two curves end with the deployed size, which the later curves need.
@@ -97,16 +98,27 @@ def _scale(system: System, replicas: int) -> None:
     wait_for(f"responses from {replicas} replicas", all_respond)
 
 
-# Replaces all etcd keys that have a prefix with a number of new ones. The keys of results have their real length.
-_WRITE = """
+_CONNECT = """
 import os, sys
 from backup.settings import Settings
 from etcd.endpoints import read_settings
 from etcd.member import MemberClient
 from etcd.operations import delete_prefix, put
-from aetcd.rpc import TxnRequest
-prefix, number = sys.argv[1], int(sys.argv[2])
+from aetcd.rpc import RequestOp, TxnRequest
 member = MemberClient(read_settings(Settings, os.environ).etcd_endpoints[0], timeout=30)
+"""
+
+# Deletes the results in slices, because etcd times out if one transaction deletes hundreds of thousands of keys.
+_DELETE_RESULTS = """
+bounds = [b"k" + bytes([byte]) for byte in range(256)] + [b"l"]
+for start, end in zip(bounds, bounds[1:]):
+    member.transact(TxnRequest(success=[RequestOp(request_delete_range={"key": start, "range_end": end})]))
+"""
+
+# Replaces all etcd keys that have a prefix with a number of new ones. The keys of results have their real length.
+# Totals must be deleted first, because the replicas would undo a smaller total during the measurement.
+_WRITE_KEYS = """
+prefix, number = sys.argv[1], int(sys.argv[2])
 member.transact(TxnRequest(success=[delete_prefix(prefix.encode())]))
 names = [f"{prefix}{one}" if prefix != "k" else f"k{one:015}" for one in range(1, number + 1)]
 for first in range(0, number, 100):
@@ -114,5 +126,6 @@ for first in range(0, number, 100):
 """
 
 
-def _write(system: System, prefix: str, number: int) -> None:
-    system.kubectl("exec", "deployment/etcd-backup", "--", "python", "-c", _WRITE, prefix, str(number))
+def _run_script(system: System, script: str, *arguments: str) -> None:
+    """Run a script in the backup service's pod, which has access to etcd. The script can use the client `member`."""
+    system.kubectl("exec", "deployment/etcd-backup", "--", "python", "-c", _CONNECT + script, *arguments)

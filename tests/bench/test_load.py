@@ -35,7 +35,7 @@ def test_cost_includes_all_processes(wrk_arguments, monkeypatch):
     """A thousand increments cost two seconds of CPU time. One process is new, and another one has ended."""
     used = iter([{1: 5.0, 2: 9.0}, {1: 6.5, 3: 0.5}] * 100)
     monkeypatch.setattr(growth, "cpu_seconds", lambda _: next(used))
-    for name in ("resize", "_scale", "_write"):
+    for name in ("resize", "_scale", "_run_script"):
         monkeypatch.setattr(growth, name, Mock())
     curves = growth.measure_growth(Mock(address="http://127.0.0.1"), "http://127.0.0.1", 1, 10)
     assert {cost.cpu_ms for curve in curves.values() for cost in curve.values()} == {2.0}
@@ -45,7 +45,7 @@ def test_growth_is_relative_to_adjacent_baseline(monkeypatch):
     """The machine's speed varies, but the counter is always twice as fast as the baseline."""
     loads = (Load(rate, 1, 2) for rate in itertools.cycle([100, 50, 900, 450, 200, 100]))
     monkeypatch.setattr(growth, "run_load", lambda *_, **__: next(loads))
-    for name in ("resize", "_scale", "_write", "cpu_seconds"):
+    for name in ("resize", "_scale", "_run_script", "cpu_seconds"):
         monkeypatch.setattr(growth, name, Mock(return_value={}))
     curves = growth.measure_growth(Mock(address="http://127.0.0.1"), "http://127.0.0.1", 3, 10)
     assert {cost.load.rate for curve in curves.values() for cost in curve.values()} == {200}
