@@ -15,7 +15,7 @@ def draw(episodes: Sequence[Episode], file: Path) -> None:
     rows = -(-len(episodes) // _COLUMNS)
     figure = Figure(figsize=(12, 0.6 + 1.7 * rows), layout="constrained")
     figure.suptitle(
-        "Increments a second (blue) and errors (red), and the time from each fault until all was healthy again"
+        "Increments per second (blue) and errors (red), and the time from each fault until all was healthy again"
     )
     panels = figure.subplots(rows, _COLUMNS, squeeze=False).flat
     for episode, panel in zip(episodes, panels, strict=False):

@@ -22,7 +22,7 @@ _MAX_LISTED = 3
 def status_lines(status: dict[str, Any], stored: Totals) -> Iterator[str]:
     """Yield lines that describe a replica's `/status` (see docs/monitoring.md), and the first counters' totals."""
     count = "not known" if status["count"] is None else f"{status['count']:,}"
-    rate = f", {status['rates'][-1][1]:,.0f} a second across all counters" if status["rates"] else ""
+    rate = f", {status['rates'][-1][1]:,.0f} per second across all counters" if status["rates"] else ""
     offsite = (status["backup"] or {}).get("offsite")
     if offsite and offsite.get("read_only"):
         yield REHEARSAL_NOTICE

@@ -116,21 +116,21 @@ class Tour:
         system, options = self._system, self._system.kubectl_options
         curl = f"{CURL_WITH_TOKEN if system.token else 'curl'} --silent {system.host}:{system.port}/increment"
         system.wait_until_healthy()
-        self._explain("A request counts one. Any of three replicas answers; the count is the same for all.")
+        self._explain("Each request increments the counter. Three replicas serve requests, and share one count.")
         self._run_command(curl)
         self._run_command(curl)
 
         name = leader(system)["metadata"]["name"]
-        self._explain(f"The count is in etcd, which has three members. {name} leads them, and is deleted.")
+        self._explain(f"Three etcd members store the count. Their leader, {name}, is deleted.")
         with self._checked_increments():
             self._run_command(f"kubectl delete pod {name} {options} --now")
 
-        self._explain(f"{name} loses its volume, too, with all that it knew. A new member takes its place.")
+        self._explain(f"Now {name} also loses its volume and all its data. The controller replaces the member.")
         with self._checked_increments():
             self._run_command(f"kubectl delete pvc data-{name} {options} --wait=false")
             self._run_command(f"kubectl delete pod {name} {options} --now")
 
-        self._explain("All replicas are replaced, as for a new image.")
+        self._explain("All replicas are replaced, as in a rolling update.")
         with self._checked_increments():
             self._run_command(f"kubectl rollout restart deployment/counter-deployment {options}")
             self._run_command(f"kubectl rollout status deployment/counter-deployment {options} | tail --lines=1")

@@ -14,7 +14,7 @@ def test_status_is_printed_with_matching_exit_code(run, troubles, code, monkeypa
     assert run("status", "-n", "ha-counter") == code
     assert capsys.readouterr().out.splitlines() == [
         *(troubles or ["All is well"]),
-        "Count     13,164, 26 a second across all counters, count epoch 1",
+        "Count     13,164, 26 per second across all counters, count epoch 1",
         "Replicas  855ccd599-7tjv2 60%, 855ccd599-gpsxz 40%",
         "Members   etcd-0 leads, etcd-1 ready",
         "Backup    verified snapshot 4 s old, journal 0.9 s behind",

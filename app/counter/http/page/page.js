@@ -166,7 +166,7 @@ function showState(troubles) {
 function showRates(rates) {
   const peak = Math.max(...rates.map(([, rate]) => rate), 0);
   setText("rate", formatNumber(rates.at(-1)?.[1]));
-  setText("peak", peak ? `at its peak ${formatNumber(peak)}` : "");
+  setText("peak", peak ? `peak: ${formatNumber(peak)}` : "");
   const points = rates.map(([ago, rate]) => [CHART_PERIOD - ago, 99 - (peak && (rate / peak) * 96)]);
   $("line").setAttribute("points", points.join(" "));
   const area = points.length ? [[points[0][0], 100], ...points, [points.at(-1)[0], 100]] : [];
