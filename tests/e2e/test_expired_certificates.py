@@ -19,7 +19,7 @@ EARLIER_RELEASE = "21cffe34"
 
 
 def shorten_certificates(checkout):
-    file = checkout / "infra/ha_counter/resources/certificates.py"
+    [file] = (checkout / "infra").rglob("certificates.py")  # its folder differs between releases
     authority, _, certificates = file.read_text().partition("tls.LocallySignedCert(")
     shortened = re.sub(
         r"validity_period_hours=.*(\n *early_renewal.*)?", f"validity_period_hours={LIFE / 3600},", certificates
