@@ -80,7 +80,7 @@ class ViolationError(Exception):
 
 
 class KnownLimitError(Exception):
-    """A value is missing, and no surviving replica has seen the receipt of the replica that returned the value.
+    """A recovery has missed a value, because no replica that merged had seen the receipt of the one that knew it.
 
     docs/internals.md describes this limit.
     """
@@ -417,6 +417,8 @@ class World:
             peak = self.largest_totals[self.epoch.count_epoch, name, pair.create_revision] if pair else 0
             if not (pair and int(pair.value) < int(puts[key]) <= peak):
                 raise ViolationError("a replica writes back a total that the counter's key has never had, or lowers it")
+            if not self.has_lowered_total and any(map(self._was_overlooked, self.histories[-2].receipt_revisions)):
+                raise KnownLimitError  # the overlooked replica was only hanging, and knows a larger total
 
     def _note_largest_totals(self) -> None:
         for name, total in self._totals().items():
@@ -591,10 +593,14 @@ class World:
             raise ViolationError("an increment is counted twice")
 
     def _report_missing(self, problem: str, receipt: str) -> None:
-        receipt_revision, merged_view = self.histories[-2].receipt_revisions.get(receipt, 0), self.history.merged_view
-        if merged_view and merged_view.own and receipt_revision > merged_view.at and receipt not in merged_view.own:
+        if self._was_overlooked(receipt):
             raise KnownLimitError
         raise ViolationError(problem)
+
+    def _was_overlooked(self, receipt: str) -> bool:
+        """Return whether a receipt of the previous epoch was too new for any replica that merged to have seen it."""
+        created, view = self.histories[-2].receipt_revisions.get(receipt, 0), self.history.merged_view
+        return bool(view and view.own and created > view.at and receipt not in view.own)
 
     # What may happen next
 
