@@ -80,7 +80,7 @@ class ViolationError(Exception):
 
 
 class KnownLimitError(Exception):
-    """A recovery has missed a value, because no replica that merged had seen the receipt of the one that knew it.
+    """A recovery has missed a replica's values, because no other replica had seen its receipt.
 
     docs/internals.md describes this limit.
     """
