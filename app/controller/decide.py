@@ -9,8 +9,8 @@ from dataclasses import replace
 
 from controller import rollout
 from controller.bootstrap import bootstrap, has_source, members_on_restored_volumes
-from controller.decision import Decision, DeleteClaim, DeletePod, Rule, pod_names
-from controller.facts import Facts, MemberFacts
+from controller.decision import Decision, DeleteClaim, DeletePod, Rule, Scale, pod_names
+from controller.facts import Facts, KubernetesFacts, MemberFacts
 from controller.reconcile import reconcile
 from controller.record import DONE, HOLDING, Record, RequestProgress, Wish
 from member.messages import Join, SetAside, Start
@@ -115,7 +115,19 @@ def _decide(record: Record, facts: Facts, token: str) -> Decision:
         request is None or quorum.epoch > record.progress.requested_in_epoch or not has_source(request, facts)
     ):
         return reconcile(record, facts, quorum)
-    return bootstrap(record, facts, token)
+    return _scale_up_for_voters(bootstrap(record, facts, token), facts.kubernetes)
+
+
+def _scale_up_for_voters(decision: Decision, kubernetes: KubernetesFacts) -> Decision:
+    """Give every voter that has a volume a pod, because etcd may be unable to regain a quorum without it.
+
+    An operator may have scaled the StatefulSet too far down, or another controller's scale-down may have arrived late.
+    A StatefulSet that is scaled to 0 stays at 0.
+    """
+    needed = max((member + 1 for member in decision.record.voters if member in kubernetes.claims), default=0)
+    if 0 < kubernetes.replicas < needed:
+        return replace(decision, actions=(*decision.actions, Scale(needed, kubernetes.resource_version)))
+    return decision
 
 
 def _set_copies_aside(record: Record, members: Mapping[int, MemberFacts]) -> Decision:

@@ -65,6 +65,17 @@ def test_count_survives_loss_of_backup_and_volumes(system):
     assert examine(answers, before, system.fetch_total()).problems == []
 
 
+def test_etcd_recovers_when_scaled_to_too_few_pods(system):
+    """Scaling to 0 first ensures that etcd has no quorum by the time the controller notices the missing pods."""
+    before = system.fetch_total()
+    system.kubectl("scale", "statefulset", "etcd", "--replicas=0")
+    wait_for("no member", lambda: not system.kubectl("get", "pods", "--selector=app.kubernetes.io/name=etcd", "-oname"))
+    system.kubectl("scale", "statefulset", "etcd", "--replicas=1")
+    wait_for("three ready members", lambda: len(system.ready_pods("etcd")) == 3)
+    system.wait_until_healthy()
+    assert system.fetch_total() == before
+
+
 def test_killed_nfs_server_keeps_snapshots(system):
     """The test takes and lists snapshots inside the backup pod, like a user who has only kubectl."""
     backup = ("exec", "deployment/etcd-backup", "--", "python", "-m", "backup")

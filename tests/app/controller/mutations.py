@@ -114,6 +114,7 @@ SOURCE_EDITS = {
         "",
     ),
     "a restore merges the other history": (bootstrap, "        merge=situation.is_merge,\n", ""),
+    "voters get pods even without a quorum": (controller.decide, "0 < kubernetes.replicas < needed", "False"),
     "data on a restored volume are put aside": (controller.decide, "restored.items() if member_facts.data}", "{}}"),
     "a member that runs on a restored volume is restarted": (
         controller.decide,
@@ -239,6 +240,7 @@ KNOWN_SCHEDULES = {
     "members wait until backup has read its bucket": "1 2",
     "members go on waiting if backup does not answer": "1 96",
     "a restore merges the other history": "1 2",
+    "voters get pods even without a quorum": "500781 16582",
     "data on a restored volume are put aside": "1 12",
     "a member that runs on a restored volume is restarted": "1 52",
     "an epoch from restored volumes waits for all members": "1 12",

@@ -127,8 +127,14 @@ def test_scaled_to_zero_advises_only_scaling_up():
     assert decision.is_urgent
 
 
-def test_statefulset_scaled_to_zero_stays_so():
-    assert decide_on(RUNNING, kubernetes=replace(KUBERNETES, replicas=0), quorum=QUORUM).actions == ()
+@pytest.mark.parametrize("quorum", [QUORUM, None])
+def test_statefulset_scaled_to_zero_stays_so(quorum):
+    assert decide_on(RUNNING, kubernetes=replace(KUBERNETES, replicas=0), quorum=quorum).actions == ()
+
+
+@pytest.mark.parametrize("quorum", [QUORUM, None])
+def test_statefulset_with_too_few_pods_is_scaled_up(quorum):
+    assert decide_on(RUNNING, kubernetes=replace(KUBERNETES, replicas=1), quorum=quorum).actions == (Scale(3, "v"),)
 
 
 # Pods are replaced.
