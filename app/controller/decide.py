@@ -119,7 +119,7 @@ def _decide(record: Record, facts: Facts, token: str) -> Decision:
 
 
 def _scale_up_for_voters(decision: Decision, kubernetes: KubernetesFacts) -> Decision:
-    """Give every voter that has a volume a pod, because etcd may be unable to regain a quorum without it.
+    """Scale the StatefulSet up to include all voters with a volume, because etcd may need them to regain a quorum.
 
     An operator may have scaled the StatefulSet too far down, or another controller's scale-down may have arrived late.
     A StatefulSet that is scaled to 0 stays at 0.

@@ -69,6 +69,7 @@ def test_etcd_recovers_when_scaled_to_too_few_pods(system):
     """Scaling to 0 first ensures that etcd has no quorum by the time the controller notices the missing pods."""
     before = system.fetch_total()
     system.kubectl("scale", "statefulset", "etcd", "--replicas=0")
+    # `system.pods` omits terminating pods, which may still have a quorum.
     wait_for("no member", lambda: not system.kubectl("get", "pods", "--selector=app.kubernetes.io/name=etcd", "-oname"))
     system.kubectl("scale", "statefulset", "etcd", "--replicas=1")
     wait_for("three ready members", lambda: len(system.ready_pods("etcd")) == 3)
