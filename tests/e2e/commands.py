@@ -116,7 +116,7 @@ def counting(system, title, *, may_fail=False):
     assert may_fail or not failures, failures
 
 
-PREVIOUS_RELEASE = "ad37783c"  # 1.2.0
+PREVIOUS_RELEASE = "2a983578"  # 1.3.0
 
 
 CONNECT = """
