@@ -41,13 +41,13 @@ def describe_risk(deployment: Deployment) -> str:
             return ""
         return (
             "Warning: the backup service or its bucket may have higher totals, and this restore may discard them "
-            f"({error})."
+            f"permanently ({error})."
         )
     # Release 1.1.0 lacks `is_readable`. A rehearsal needs no warning, because it never writes to the bucket.
     if bucket.get("is_readable", True) or bucket["read_only"] or bucket["has_other_history"]:
         return ""
     problem = bucket["problem"] or "the backup service has not read the bucket yet"
-    return f"Warning: the bucket may have higher totals, and this restore may discard them ({problem})."
+    return f"Warning: the bucket may have higher totals, and this restore may discard them permanently ({problem})."
 
 
 def describe_dropped_totals(deployment: Deployment, restored: Totals, source: str) -> str:

@@ -92,14 +92,18 @@ def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> Man
         _confirm_latest(deployment, choice, yes)
         return ManualRequest("", Wish.CONTINUE)
     snapshot = None if choice.empty else _chosen_snapshot(deployment, choice)
-    if warning := other_history.describe_risk(deployment):
-        print(warning, file=sys.stderr)
+    _warn_about_unknown_totals(deployment)
     is_back = _confirmed_answer(deployment, snapshot, choice, yes) == BACK
     if not is_back and other_history.exists(deployment):
         other_history.confirm_merge(deployment, yes)
     if snapshot is None:
         return ManualRequest("", Wish.EMPTY, back=is_back)
     return ManualRequest("", Wish.SNAPSHOT, snapshot["name"], back=is_back)
+
+
+def _warn_about_unknown_totals(deployment: Deployment) -> None:
+    if warning := other_history.describe_risk(deployment):
+        print(warning, file=sys.stderr)
 
 
 def _chosen_snapshot(deployment: Deployment, choice: Choice) -> Snapshot:
@@ -124,6 +128,7 @@ def _chosen_snapshot(deployment: Deployment, choice: Choice) -> Snapshot:
 def _confirm_latest(deployment: Deployment, choice: Choice, yes: bool) -> None:
     if choice.count == BACK:
         raise CommandError("--count back: with latest, the count always continues; name another snapshot")
+    _warn_about_unknown_totals(deployment)
     if other_history.exists(deployment):
         other_history.confirm_merge(deployment, yes)
     elif not yes:

@@ -24,7 +24,7 @@ from controller.decision import (
 from controller.facts import Facts, MemberFacts
 from controller.record import ManualRequest, Record, Wish
 from member.messages import ASIDE_DATA, OWN_DATA, UNKNOWN_REVISION, Begin, DataVersion, Order, SetAside, Start
-from service.epochs import REVISION_BUMP
+from service.epochs import revision_bump
 
 # The backup service is also unavailable while it reads its volume or its bucket, which is part of every recovery and
 # may take minutes. The controller can't distinguish that from a failure, so this message suggests no command that would
@@ -368,7 +368,7 @@ def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: 
         token=token,
         source=source.name,
         data_epoch=source.data.epoch,
-        bump=REVISION_BUMP * max(1, epoch - source.data.epoch) if source.name else 0,
+        bump=revision_bump(epoch, source.data.epoch) if source.name else 0,
         back=situation.request is not None and situation.request.back,
         merge=situation.is_merge,
     )

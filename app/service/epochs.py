@@ -94,10 +94,17 @@ def new_count_epoch(*known: int) -> int:
     return max(int(time.time()), 1 + max(known, default=0))
 
 
-def first_epoch_of_data(epoch: int, revision: int) -> int:
-    """Return the epoch in which this data started out empty. Each later epoch added REVISION_BUMP to the revision.
+def revision_bump(epoch: int, data_epoch: int) -> int:
+    """Return how much a new epoch adds to the revision of its data. `data_epoch` is 0 for an exported file."""
+    # A file is bumped twice for each epoch, so that each restore of the same file gets another `lineage`.
+    return REVISION_BUMP * (max(1, epoch - data_epoch) if data_epoch else 2 * epoch)
 
-    The result is too low if the data came from an exported file, or have had a billion changes.
+
+def lineage(epoch: int, revision: int) -> int:
+    """Return a number that stays the same as long as each epoch continues from an earlier epoch's data.
+
+    For example, data that began empty in epoch 1 have the revision 2,000,000,050 in epoch 3, and still the lineage 1.
+    The number changes if an epoch begins empty or from an exported file, and once in a billion changes.
     """
     return epoch - revision // REVISION_BUMP
 

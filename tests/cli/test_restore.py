@@ -116,11 +116,12 @@ def test_rollback_lists_discarded_bucket_totals(run, kube, capsys, monkeypatch, 
     [({}, True), ({"is_readable": True}, False), ({"read_only": True}, False)],
     ids=["unreachable", "readable", "rehearsal"],
 )
-def test_restore_warns_about_unreachable_bucket(run, backup, capsys, bucket, warns):
+@pytest.mark.parametrize("source", ["--empty", "latest"])
+def test_restore_warns_about_unreachable_bucket(run, backup, capsys, source, bucket, warns):
     status = {"is_readable": False, "read_only": False, "has_other_history": False, "problem": "it is away", **bucket}
     backup.overview = Mock(return_value=backup.overview("") | {"offsite": status})
-    assert run("restore", "--empty", "--count=continue", "--yes") == 0
-    assert ("this restore may discard them (it is away)" in capsys.readouterr().err) == warns
+    assert run("restore", source, "--count=continue", "--yes") == 0
+    assert ("this restore may discard them permanently (it is away)" in capsys.readouterr().err) == warns
 
 
 def test_restore_warns_while_backup_loads_data(run, kube, backup, capsys):
@@ -128,7 +129,7 @@ def test_restore_warns_while_backup_loads_data(run, kube, backup, capsys):
     backup.overview = Mock(side_effect=SnapshotError("the backup service is checking its bucket for newer data"))
     assert run("restore", "--empty", "--count=continue", "--yes") == 0
     assert (
-        "may discard them (etcd-backup: the backup service is checking its bucket for newer data)"
+        "may discard them permanently (etcd-backup: the backup service is checking its bucket for newer data)"
         in capsys.readouterr().err
     )
 

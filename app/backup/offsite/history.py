@@ -9,7 +9,7 @@ from typing import NamedTuple
 from backup.count_at_revision import CountAtRevision
 from backup.offsite.bucket import StoredObject
 from backup.snapshots import Snapshots
-from service.epochs import first_epoch_of_data
+from service.epochs import lineage
 
 
 class _Report(NamedTuple):
@@ -43,9 +43,9 @@ class History:
                 return False
             if stored.version.epoch >= epoch:
                 return True
-        if self._has_begun_empty_since(stored):
-            # The current data lacks the object's count. That was intentional only if the volume knows the object's
-            # cluster.
+        if self._has_other_lineage(stored):
+            # The current data began empty or from a file, and so lacks the object's count. That was intentional only if
+            # the volume knows the object's cluster.
             return self._snapshots.epochs().get(stored.cluster) != stored.version.epoch
         # A new volume has no list of earlier clusters, so data from before its first known epoch counts as ours.
         epochs = self._epochs()
@@ -85,9 +85,9 @@ class History:
         """
         self._snapshots.set_epoch(stored.cluster, 0)
 
-    def _has_begun_empty_since(self, stored: StoredObject) -> bool:
-        data = self._running or self._snapshots.newest()
-        return data is not None and stored.version.epoch < first_epoch_of_data(data.epoch, data.revision)
+    def _has_other_lineage(self, stored: StoredObject) -> bool:
+        data, other = self._running or self._snapshots.newest(), stored.version
+        return data is not None and lineage(other.epoch, other.revision) != lineage(data.epoch, data.revision)
 
     def _note_current(self, cluster: int, epoch: int) -> None:
         self._current, self._seen = (cluster, epoch), {**self._seen, cluster: epoch}

@@ -19,7 +19,7 @@ from backup.offsite.bucket import OffsiteError, Reason, StoredSnapshot
 from backup.snapshots import Snapshots
 from controller.decide import decide
 from controller.facts import BackupFacts, BucketFacts, Claim, Facts, KubernetesFacts, MemberFacts
-from controller.record import ManualRequest, Record, RequestProgress
+from controller.record import ManualRequest, Record, RequestProgress, Wish
 from etcd.errors import EtcdError
 from member.messages import ASIDE_DATA, DataVersion
 
@@ -139,7 +139,7 @@ class Deployment:
         self.count()
         self.run_backup()
 
-    def begin_epoch(self, wish=None, *, is_interrupted=False):
+    def begin_epoch(self, wish=None, snapshot="", *, is_interrupted=False):
         """Lose the quorum, and start the next epoch if the controller allows it. `wish` adds a manual request.
 
         With `is_interrupted`, the controller records the new epoch, but the member keeps its previous data.
@@ -148,7 +148,7 @@ class Deployment:
         for _ in range(2):  # an empty volume is filled only after the controller's first request
             self.run_backup()
             self._offsite.note_record(self._record.cluster_id, self._record.epoch)
-        record = replace(self._record, request=wish and ManualRequest("id", wish), progress=RequestProgress())
+        record = replace(self._record, request=wish and ManualRequest("id", wish, snapshot), progress=RequestProgress())
         decision = decide(record, self._facts(), str(next(_UNIQUE_NUMBERS)))
         if order := decision.orders.get(0):
             self._record = decision.record
@@ -160,6 +160,12 @@ class Deployment:
                 increments |= self._bucket.newest.increments
             version = DataVersion(order.epoch, (source.version.revision if source else 1) + order.bump)
             self.data, self.is_running = Data(self._record.cluster_id, version, increments), True
+
+    def restore_file(self, exported):
+        upload = replace(exported, cluster=0, version=DataVersion(0, exported.version.revision))
+        name = self._snapshots.add(Path("/dev/null"), "upload", _describe(upload)).name
+        self._contents[name] = upload
+        self.begin_epoch(Wish.SNAPSHOT, name)
 
     def interrupt_epoch(self):
         self.begin_epoch(is_interrupted=True)

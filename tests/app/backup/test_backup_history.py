@@ -38,10 +38,14 @@ def choose(rng, weights):
     return rng.choices([*weights], weights.values())[0]
 
 
-def test_single_deployment_never_reports_another_history(tmp_path):
+@pytest.mark.parametrize("began_from_file", [False, True])
+def test_single_deployment_never_reports_another_history(tmp_path, began_from_file):
     for seed in SEEDS:
         rng, bucket, events = random.Random(seed), InMemoryBucket(), []
         deployment = deploy(tmp_path, bucket)
+        if began_from_file:
+            deployment.restore_file(deployment.data)
+            deployment.count_and_upload()
         for _ in range(EVENTS_PER_SEED):
             events.append(event := choose(rng, EVENTS | {"toggle_bucket": 1, "rehearse": 1}))
             if event == "toggle_bucket":
@@ -126,13 +130,21 @@ def test_promoted_rehearsal_reports_production(tmp_path, event):
         (["run_backup", "begin_epoch", "count", "begin_epoch", "replace_volume"], "run_backup"),
     ],
 )
-def test_empty_epoch_without_bucket_is_reported(tmp_path, meanwhile, afterwards):
+@pytest.mark.parametrize("source", ["empty", "file", "same file again"])
+def test_restore_without_bucket_is_reported(tmp_path, source, meanwhile, afterwards):
     bucket = InMemoryBucket()
     deployment = deploy(tmp_path, bucket)
+    exported = deployment.data
+    if source == "same file again":
+        deployment.restore_file(exported)
+    deployment.count_and_upload()
     bucket.is_reachable = False
     deployment.lose_member()
     deployment.replace_volume()
-    deployment.begin_epoch(Wish.EMPTY)
+    if source == "empty":
+        deployment.begin_epoch(Wish.EMPTY)
+    else:
+        deployment.restore_file(exported)
     for event in meanwhile:
         getattr(deployment, event)()
 
@@ -151,3 +163,19 @@ def test_empty_epoch_with_snapshots_is_not_reported(tmp_path):
     deployment.run_backup()
 
     assert bucket.newest.increments == set()
+
+
+def test_stale_member_gives_up_unreachable_bucket(tmp_path):
+    """This is a known limit, which step 2 of "The next epoch waits" in the runbook states."""
+    bucket = InMemoryBucket()
+    deployment = deploy(tmp_path, bucket)
+    stale = deployment.data
+    deployment.count_and_upload()
+    bucket.is_reachable, deployment.data = False, stale
+    deployment.replace_volume()
+    deployment.begin_epoch(Wish.CONTINUE)
+
+    bucket.is_reachable = True
+    deployment.run_backup()
+
+    assert bucket.newest.increments == stale.increments

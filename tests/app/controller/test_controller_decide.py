@@ -509,7 +509,7 @@ def test_restore_from_healthy_member_restarts_all():
 def test_uploaded_snapshot_counts_as_oldest_data():
     without_data = {member: waiting(member) for member in range(3)}
     decision = decide_on(without_data, record_with(Wish.SNAPSHOT, snapshot="upload"))
-    assert decision.orders == {0: Begin(5, "token", "upload", 0, 5 * REVISION_BUMP)}
+    assert decision.orders == {0: Begin(5, "token", "upload", 0, 10 * REVISION_BUMP)}
 
 
 def test_restore_from_one_member_or_from_nothing():

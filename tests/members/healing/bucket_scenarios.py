@@ -7,6 +7,7 @@ import json
 import shutil
 import time
 from contextlib import closing, contextmanager
+from urllib.request import Request
 
 from aetcd.rpc import TxnRequest
 
@@ -15,7 +16,7 @@ from etcd import keys
 from etcd.client import EtcdClient
 from etcd.operations import delete
 from local.garage import BUCKET, running_garage
-from service.web import call
+from service.web import call, response_body
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.healing.deployment import BACKUP_METRICS_URL, BACKUP_URL, NAMESPACE, unpack_format
 from tests.members.healing.second_deployment import SHARED_HOST, count_elsewhere, make_link, second_deployment
@@ -285,26 +286,43 @@ def promoted_rehearsal(deployment, rng):
         _assert_continues_from(deployment, rehearsed, production)
 
 
-def empty_without_bucket(deployment, rng):
-    """All volumes are lost while the bucket is unreachable, but the record survives.
+@contextmanager
+def _lost_without_bucket(deployment, garage):
+    """Lose all volumes, but not the record, while the bucket is unreachable. The block restores other data.
 
-    The operator runs `restore --empty`, and merges the bucket's history when the bucket is reachable again.
+    Afterwards, the bucket is reachable again. Its history must be reported, and must survive a merge.
     """
-    with _with_bucket(deployment) as garage:
-        real = _count_and_upload(deployment, orders=300)
-        garage.stop()
-        deployment.stop_controller()
-        deployment.stop_backup()
-        shutil.rmtree(deployment.folder / "snapshots")
-        lose_volumes(deployment, *range(3))
-        _deploy_again(deployment)
-        wait_until(lambda: "restore --empty --count continue" in deployment.controller_message(), "the advice")
+    real = _count_and_upload(deployment, orders=300)
+    garage.stop()
+    deployment.stop_controller()
+    deployment.stop_backup()
+    shutil.rmtree(deployment.folder / "snapshots")
+    lose_volumes(deployment, *range(3))
+    _deploy_again(deployment)
+    wait_until(lambda: "restore --empty --count continue" in deployment.controller_message(), "the advice")
+    yield
+    meanwhile = count_each(orders=1, invoices=5)
+    garage.start()
+    wait_until(lambda: deployment.bucket().get("has_other_history"), "backup reports the bucket's history")
+    _restore(deployment)
+    _assert_continues_from(deployment, real, meanwhile)
+
+
+def empty_without_bucket(deployment, rng):
+    """The operator runs `restore --empty` while the bucket is unreachable."""
+    with _with_bucket(deployment) as garage, _lost_without_bucket(deployment, garage):
         _restore(deployment, Wish.EMPTY, back=False)
-        meanwhile = count_each(orders=1, invoices=5)
-        garage.start()
-        wait_until(lambda: deployment.bucket().get("has_other_history"), "backup reports the bucket's history")
-        _restore(deployment)
-        _assert_continues_from(deployment, real, meanwhile)
+
+
+def file_without_bucket(deployment, rng):
+    """The operator restores an old export while the bucket is unreachable."""
+    with _with_bucket(deployment) as garage:
+        _count_and_upload(deployment, orders=10)
+        export = json.loads(call(f"{BACKUP_URL}/exports", TIMEOUT, None, b""))
+        content = call(f"{BACKUP_URL}/files/{export['name']}", TIMEOUT)
+        with _lost_without_bucket(deployment, garage):
+            upload = json.loads(response_body(Request(f"{BACKUP_URL}/files", content, method="PUT"), TIMEOUT))
+            _restore(deployment, Wish.SNAPSHOT, snapshot=upload["name"], back=False)
 
 
 def stored_bucket(deployment, rng):
@@ -367,6 +385,7 @@ BUCKET_SCENARIOS = (
     rehearsal,
     promoted_rehearsal,
     empty_without_bucket,
+    file_without_bucket,
     stored_bucket,
     incomplete_bucket,
 )
