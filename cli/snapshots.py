@@ -55,10 +55,11 @@ def export(deployment: Deployment, snapshot: str, file: str, overwrite: bool) ->
                 raise CommandError(f"the copy is damaged: its sha256 is {digest.hexdigest()}, not {exported['sha256']}")
     print(
         f"{file}: {exported['size']} bytes, {commands.describe_count(exported)}, made from {exported['source']}\n"
-        f"sha256 {exported['sha256']}\n"
-        f"To restore it: {deployment.command('restore', '--file', '-' if is_piped else file)}",
+        f"sha256 {exported['sha256']}",
         file=sys.stderr if is_piped else sys.stdout,
     )
+    if not is_piped:  # a pipe may lead to another deployment, as in a merge
+        print(f"To restore it: {deployment.command('restore', '--file', file)}")
 
 
 @contextmanager

@@ -86,6 +86,7 @@ def test_export_to_standard_output_has_only_data(run, capsysbinary, monkeypatch,
     output = capsysbinary.readouterr()
     assert output.out == CONTENT
     assert b"100 bytes, count 12" in output.err
+    assert b"restore" not in output.err
     assert not (tmp_path / "-").exists()
 
 
