@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import socket
 import subprocess
 from unittest.mock import Mock
@@ -12,6 +13,7 @@ import yaml
 from ha_counter.errors import CommandError
 from ops import pulumi_cli
 from tests.command_fixtures import is_locked
+from tests.docs.pages import ROOT
 from tests.real_programs.pulumi_project import files_below, resource
 from tests.tools.in_memory_kube import InMemoryKube
 
@@ -234,3 +236,15 @@ def test_user_backend_forgets_only_stack_of_this_context(cli, project, tmp_path,
         cli.delete_state()
         assert [each["name"] for each in json.loads(project.type("stack", "ls", "--json"))] == stacks
     assert project.stack_file("dev").read_bytes() == TRACKED
+
+
+def test_missing_package_names_the_command(project, capfd):
+    """The project's virtual environment lacks the providers' packages."""
+    shutil.copytree(ROOT / "infra", project.folder / "program", dirs_exist_ok=True)
+
+    with pytest.raises(CommandError):
+        project.cli().up()
+
+    output = "".join(capfd.readouterr())
+    assert "(No module named 'pulumi_kubernetes'). Run `pulumi install`" in output
+    assert "Traceback" not in output
