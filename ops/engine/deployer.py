@@ -75,12 +75,14 @@ class Deployer(ResourceHandler):
             before = self.kube.get(wanted)
             if before is not None and not options.retainOnDelete:
                 objects.require_ownership(before, self.stack)
-            if before is not None and _must_be_replaced(before):
+            if before is not None and "deletionTimestamp" in before["metadata"]:
                 if not self.dry_run:
                     delete_and_wait(self.kube, before)
                 before = None
             if before is None:
                 change.action = "created"
+                for hook in options.hooks.before_create:
+                    self.call_hook(hook, resource, None)
                 live = _plan_new(wanted) if self.dry_run else self.kube.apply(wanted, objects.FIELD_MANAGER)
             else:
                 for hook in options.hooks.before_update:  # always, because only the apply reveals a change
@@ -141,15 +143,6 @@ class Deployer(ResourceHandler):
                     self.call_hook(hook, resource, before and {"input": before["input"]})
         self.stash[resource.name] = {**inputs, "output": before["output"] if before else inputs["input"]}
         return self.stash[resource.name]
-
-
-def _must_be_replaced(live: Object) -> bool:
-    """Return whether an object is unusable, and has to be deleted before a new one can be created.
-
-    That applies to an object that is being deleted, and to a Released volume, which can't be bound to a new claim.
-    """
-    is_released = live["kind"] == "PersistentVolume" and live.get("status", {}).get("phase") == "Released"
-    return is_released or "deletionTimestamp" in live["metadata"]
 
 
 def _keep_ignored_fields(wanted: Object, live: Object, ignored: Iterable[str]) -> Object:

@@ -63,3 +63,36 @@ def test_selector_for_velero_matches_none_of_our_objects(new_stack, snapshot_vol
     restored = new_stack.kubectl("get", kinds, "--output=name", f"--selector={selector}").split()
 
     assert restored == ["configmap/of-the-team"]
+
+
+def lose_snapshot_claim(stack):
+    """Delete the backup service and its claim, as the loss of the namespace does. Return the released volume."""
+    claims = "pvc", "--selector=app.kubernetes.io/name=snapshots"
+    volume = "pv/" + stack.kubectl("get", *claims, "--output=jsonpath={..volumeName}")
+    stack.kubectl("delete", "deployment/etcd-backup")
+    stack.kubectl("delete", *claims)
+    stack.kubectl("wait", volume, "--for=jsonpath={.status.phase}=Released")
+    return volume
+
+
+@pytest.mark.parametrize(
+    "settings", [{"snapshotVolume": "export", "snapshotExport": "nas:/counter"}, {}], ids=["export", "server"]
+)
+def test_new_claim_binds_the_released_volume(new_stack, settings):
+    new_stack.nodes.add("a")
+    new_stack.up(**settings)
+    volume = lose_snapshot_claim(new_stack)
+    uid = new_stack.kubectl("get", volume, "--output=jsonpath={.metadata.uid}")
+
+    new_stack.up()
+
+    # Pulumi does not replace a volume that is in its state, so the same object has to be bound again.
+    assert new_stack.kubectl("get", volume, "--output=jsonpath={.metadata.uid} {.status.phase}") == f"{uid} Bound"
+
+
+def test_documented_command_frees_the_released_volume(stack):
+    volume = lose_snapshot_claim(stack)
+
+    stack.shell(script(steps(RUNBOOK, "The namespace is gone")[3], CONTEXT=CONTEXT, VOLUME=volume.removeprefix("pv/")))
+
+    stack.kubectl("wait", volume, "--for=jsonpath={.status.phase}=Available")

@@ -15,6 +15,7 @@ from ha_counter.names import PORTS, Workload
 from ha_counter.resources.images import make_pull_secrets
 from ha_counter.resources.namespaces import make_namespace
 from ha_counter.resources.pods import pod_template
+from ha_counter.resources.released_volume import rebinding_hooks
 from ha_counter.resources.shared import SharedArgs, labels
 from ha_counter.resources.workloads import AWAIT_ROLLOUT, rollout_timeouts, service_ports, volume_claim
 
@@ -194,7 +195,7 @@ class NfsVolume(pulumi.ComponentResource):
                 volume_name=volume.metadata.name,
                 resources=core.VolumeResourceRequirementsArgs(requests=_ANY_SIZE),
             ),
-            opts=pulumi.ResourceOptions(parent=self),
+            opts=pulumi.ResourceOptions(parent=self, hooks=rebinding_hooks(shared.settings, name)),
         )
         self.claim = claim.metadata.name
         self.register_outputs({"claim": self.claim})

@@ -65,19 +65,16 @@ def test_ignored_field_keeps_its_live_value(write, up, preview, kube):
     assert kube.find("Deployment", "web")["spec"]["replicas"] == 5
 
 
-def test_deleted_or_released_object_is_recreated(write, up, kube):
-    """An object can't be used any more once its deletion has begun, nor can a volume whose claim was deleted."""
-    volume = 'k8s.core.v1.PersistentVolume("volume", metadata={"name": "disk"}, spec={}, opts=cluster)'
-    config = write(CLUSTER, NAMED, volume)
+def test_terminating_object_is_recreated(write, up, kube):
+    config = write(CLUSTER, NAMED)
     up(config)
     settings = kube.find("ConfigMap", "settings")
     kube.put({**settings, "metadata": {**settings["metadata"], "deletionTimestamp": "2000-01-01T00:00:00Z"}})
-    kube.put({**kube.find("PersistentVolume", "disk"), "status": {"phase": "Released"}})
 
     up(config)
 
-    assert sorted(kube.deleted) == ["ConfigMap app/settings", "PersistentVolume disk"]
-    assert names(kube) == ["ConfigMap app/settings", "Namespace app", "PersistentVolume disk"]
+    assert kube.deleted == ["ConfigMap app/settings"]
+    assert names(kube) == ["ConfigMap app/settings", "Namespace app"]
 
 
 def test_interrupted_run_is_completed_by_the_next(write, up, kube):
