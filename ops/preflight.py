@@ -2,6 +2,7 @@
 
 import re
 import shlex
+from contextlib import suppress
 
 import docker
 import pulumi
@@ -11,8 +12,8 @@ from ha_counter.config.keys import SECRET_KEYS
 from ha_counter.config.node_filter import parse_filter
 from ha_counter.config.parsing import from_config
 from ha_counter.errors import CommandError
-from ha_counter.kube.cluster import is_ready
-from ha_counter.kube.objects import PART_OF_SELECTOR
+from ha_counter.kube.cluster import RefusedError, is_ready
+from ha_counter.kube.objects import PART_OF_SELECTOR, is_part_of_counter, members_config
 from local.docker_images import docker_client, require_builder
 from ops import retained
 from ops.stack_config import ENCRYPTED, PROJECT, StackConfig
@@ -37,7 +38,13 @@ def check_config(config: StackConfig) -> None:
 
 
 def check_permissions(target: Target) -> None:
-    """Raise CommandError if the cluster or the account's permissions don't suit the setting `createNamespace`."""
+    """Raise CommandError if the cluster or the account's permissions don't suit the setting `createNamespace`.
+
+    A live stack passes, and gets a warning from the Pulumi program.
+    """
+    with suppress(RefusedError):
+        if is_part_of_counter(target.kube.get(members_config(target.namespace))):
+            return
     describe_problem = describe_missing_permission if target.config.creates_namespace else describe_missing_namespace
     if problem := describe_problem(target.kube, target.namespace):
         raise CommandError(problem)

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 
 from pulumi.runtime.rpc import UNKNOWN
 
+from ha_counter.checks.permissions import describe_missing_permission
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Object, describe
 from ha_counter.resources.update_strategy import FIELD_MANAGER_OUTPUT
@@ -84,6 +85,8 @@ class Deployer(ResourceHandler):
                 for hook in options.hooks.before_create:
                     self.call_hook(hook, resource, None)
                 live = _plan_new(wanted) if self.dry_run else self.kube.apply(wanted, objects.FIELD_MANAGER)
+            elif wanted["kind"] == "Namespace" and describe_missing_permission(self.kube, wanted["metadata"]["name"]):
+                live = before  # the program has warned, and Pulumi would not apply an unchanged namespace either
             else:
                 for hook in options.hooks.before_update:  # always, because only the apply reveals a change
                     self.call_hook(hook, resource, None, {**before, FIELD_MANAGER_OUTPUT: objects.FIELD_MANAGER})

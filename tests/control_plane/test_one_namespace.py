@@ -90,6 +90,15 @@ def test_default_tells_the_team_about_the_setting(make, new_stack, team, command
     assert make("up", "b", **team, **ONE_NAMESPACE) == ""  # the refused run left no fixed settings in the state
 
 
+def test_team_updates_live_stack_with_a_warning(make, new_stack, team, warnings):
+    assert make("up", "b", snapshotVolume="claim") == ""
+
+    assert make("up", "b", **team, snapshotVolume="claim", counterReplicas="2") == ""
+
+    assert new_stack.kubectl("get", "deployment/counter-deployment", "--output=jsonpath={.spec.replicas}") == "2"
+    assert any("`createNamespace` to false" in warning for warning in warnings)
+
+
 def test_missing_namespace_is_named(make, kubeconfig, team):
     settings = ONE_NAMESPACE | {"context": CONTEXT, "namespace": "mistyped"}
     administrator = {"kubeconfig": str(kubeconfig)}
