@@ -2,11 +2,14 @@
 
 import pulumi
 
-from ha_counter import HaCounter  # if this import fails, run: .venv/bin/pip install git+URL
+from ha_counter import HaCounter, HaCounterArgs  # if this import fails, run: .venv/bin/pip install git+URL
 
 config = pulumi.Config()
-counter = HaCounter(
-    "counter",
-    {"namespace": "counter", "context": config.require("context"), "registry": config.require("registry")},
-)
+# HaCounter does not read the stack's config. Add further settings here, in snake case.
+settings: HaCounterArgs = {
+    "namespace": "counter",
+    "context": config.require("context"),
+    "registry": config.require("registry"),
+}
+counter = HaCounter("counter", settings)
 pulumi.export("nodeport", counter.node_port)

@@ -28,7 +28,7 @@ def install_prometheus_kinds(stack):
 
 
 def forget_resources(stack):
-    """Simulate `pulumi state delete --all`. The built-in engine then refuses the existing objects, as Pulumi would."""
+    """Simulate `pulumi state delete`. The built-in engine then refuses the existing objects, as Pulumi would."""
     for item in stack.kube.list_all(selector=f"{STACK_LABEL}=dev"):
         stack.kube.patch(item, {"metadata": {"labels": {STACK_LABEL: None}}}, "tests")
     stack.target().config.state_file.unlink()

@@ -223,10 +223,12 @@ def test_stack_fails_over_and_back_with_pulumi(operator, volume):
     operator.run(f"pulumi stack init {STACK} && pulumi config set snapshotVolume {volume} && pulumi up")
     count_before_failover()
     assert '"The cluster is gone"' in operator.run(f"pulumi config set context {NEW} && ! pulumi up")
-    assert "orders" in operator.follow("The cluster is gone", 2, 3, 4)
+    operator.follow("Forget a deployment", 1, 3)
+    assert "orders" in operator.follow("The cluster is gone", 4, 6)
     count_in_both_clusters()
 
     operator.remove(OLD)
+    operator.follow("Forget a deployment", 1, 3)
     with ThreadPoolExecutor() as threads:
         up = threads.submit(
             operator.run, f"({script(steps(RUNBOOK, 'Fail back')[2], STACK=STACK, OLD=OLD)}) | tee up.log"
@@ -252,7 +254,7 @@ def test_rehearsal_and_lost_namespaces_with_pulumi(operator):
     operator.run(f"pulumi stack init {STACK} && pulumi up")
     count_before_failover()
 
-    output = operator.follow("Rehearse a recovery", 1, 2, 3, CONTEXT=NEW)
+    output = operator.follow("Rehearse a recovery", 1, 3, 4, 5, CONTEXT=NEW)
     assert re.search(r"orders +10\n", output)
     assert "is not being updated" not in output
 

@@ -2,10 +2,13 @@
 
 import json
 import subprocess
+import textwrap
+from types import SimpleNamespace
 
 import pytest
 
 from ha_counter.config.parsing import _parse
+from ha_counter.config.settings import config_key
 from tests.docs.pages import RUNBOOK, script, steps
 
 PRODUCTION = {
@@ -46,3 +49,13 @@ def test_rehearsal_gets_a_new_snapshot_claim(project, tmp_path, monkeypatch, vol
         True,
     )
     assert config_of() == PRODUCTION | volume, "production is still selected, and unchanged"
+    assert _parse(PRODUCTION | volume | changed_arguments("rehearsal"), required=[]) == settings
+    assert changed_arguments("prod") == {}
+
+
+def changed_arguments(stack):
+    """Return the component's arguments that the runbook's Python code changes in a stack, by config key."""
+    code = steps(RUNBOOK, "Rehearse a recovery")[2].split("```")[1].removeprefix("python").replace("CONTEXT", "other")
+    variables = {"pulumi": SimpleNamespace(get_stack=lambda: stack), "settings": {}}
+    exec(textwrap.dedent(code), variables)
+    return {config_key(name): value for name, value in variables["settings"].items()}

@@ -243,7 +243,8 @@ class Offsite:
                     Reason.READ_ONLY,
                     f"{url} gets no uploads, and has {'the count of this stack' if newest else 'no count'}. A "
                     "rehearsal needs its own stack, and production's offsiteUrl. If this stack is production, "
-                    f"run `pulumi config rm offsiteReadOnly --stack {stack}`",
+                    f"run `pulumi config rm offsiteReadOnly --stack {stack}` (with HaCounter, remove the argument "
+                    "offsite_read_only), and deploy again",
                 )
         elif newest and newest.owner not in (self._owner, self._former_owner):
             self._allowed_cluster = 0
@@ -251,7 +252,8 @@ class Offsite:
                 Reason.OTHER_STACK,
                 f"{url} has the count of {newest.owner}, not of {self._owner}. Give this stack another offsiteUrl, or "
                 "set offsiteReadOnly for a rehearsal. Only if this stack should take over that count, stop the other "
-                f"stack, and run `pulumi config set offsiteFormerOwner {newest.owner} --stack {stack}`",
+                f"stack, and run `pulumi config set offsiteFormerOwner {newest.owner} --stack {stack}` (with "
+                "HaCounter, set the argument offsite_former_owner). Then deploy again",
             )
 
     def _upload_snapshot_if_due(self, cluster: int) -> bool:

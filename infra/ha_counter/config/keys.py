@@ -181,7 +181,7 @@ KEYS = {
         parsed_by(
             bucket.check_authority,
             'the certificate of the server\'s CA as PEM, without a private key, or "". To set it from a file, '
-            "run `pulumi config set offsiteAuthority < FILE`",
+            "run `pulumi config set offsiteAuthority < FILE`, or pass the file's content to HaCounter",
         )
     ),
     "offsiteAccessKeyId": Key(

@@ -99,8 +99,8 @@ def _advice_for_change(changed: Sequence[str], old: Mapping[str, str], new: Mapp
     old_flags, new_flags = (command_flags(each["context"], each["namespace"]) for each in (old, new))
     if _MEMBER_VOLUME_KEYS.issuperset(changed):
         way = (
-            "run `pulumi destroy`, which keeps the volumes, deploy again, and run `ha-counter replace-member N "
-            f"{old_flags}` for each member (docs/operations.md#other-volumes-for-the-members)"
+            "deploy the counter again as docs/operations.md#other-volumes-for-the-members shows, and run "
+            f"`ha-counter replace-member N {old_flags}` for each member"
         )
     else:
         way = (

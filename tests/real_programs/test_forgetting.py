@@ -1,0 +1,82 @@
+"""The runbook's steps that remove the counter from a stack's state, with the real Pulumi CLI.
+
+The state is imported, so the CLI needs no providers. It has the resources and dependencies that the program registers.
+"""
+
+import json
+import re
+import subprocess
+
+import pytest
+
+from tests.docs.pages import RUNBOOK, script, steps
+from tests.infra.component import ARGS, run_with
+from tests.infra.program_run import run_program
+from tests.real_programs.pulumi_project import resource
+
+STEPS = steps(RUNBOOK, "Forget a deployment")
+
+LARGER_PROGRAM = """
+database = pulumi.CustomResource("shop:index:Database", "database")
+counter = HaCounter("our counter", ARGS, pulumi.ResourceOptions(depends_on=[database]))
+pulumi.CustomResource("shop:index:App", "client", {"url": counter.url})
+"""
+
+
+@pytest.fixture(autouse=True)
+def stack(project, tmp_path, monkeypatch):
+    monkeypatch.setenv("PULUMI_CONFIG_PASSPHRASE", "mine")
+    monkeypatch.setenv("PULUMI_SKIP_UPDATE_CHECK", "true")
+    monkeypatch.setenv("PULUMI_SKIP_CONFIRMATIONS", "true")
+    project.type("login", tmp_path.as_uri())
+    project.type("stack", "init", "dev")
+
+
+def import_run(project, run):
+    root = resource("pulumi:pulumi:Stack", "ha-counter-dev")
+    # Pulumi's mocks put only the parent's type into a URN, while its engine lists the types of all ancestors.
+    entries, ancestors = {}, {}
+    for each in run.resources:
+        options = each.options
+        ancestors[each.urn] = [*ancestors.get(options.parent, []), each.type]
+        entry = entries[each.urn] = resource("$".join(ancestors[each.urn]), each.name, type=each.type)
+        entry["parent"] = entries.get(options.parent, root)["urn"]
+        entry["dependencies"] = [entries[urn]["urn"] for urn in options.dependencies]
+        if options.custom:
+            entry |= {"custom": True, "id": "id"}
+            if options.provider:
+                entry["provider"] = entries[options.provider.rpartition("::")[0]]["urn"] + "::id"
+    state = {"version": 3, "deployment": {"resources": [root, *entries.values()]}}
+    project.type("stack", "import", stdin=json.dumps(state))
+
+
+def follow(project, *numbers):
+    commands = script(*(STEPS[number] for number in numbers), STACK="dev")
+    return subprocess.run(["bash", "-c", commands], cwd=project.folder, stdout=subprocess.PIPE, text=True).stdout
+
+
+def names_in_state(project):
+    """Return the names of all resources except components, which only group other resources."""
+    resources = json.loads(project.type("stack", "export"))["deployment"]["resources"]
+    return [each["urn"].rpartition("::")[2] for each in resources if each["custom"]]
+
+
+def test_unrelated_resource_stays_in_the_state(project, tmp_path):
+    import_run(project, run_with(LARGER_PROGRAM, tmp_path))
+    before = names_in_state(project)
+
+    assert re.findall(r'\* "(.*?)"', follow(project, 1, 2)) == ["client"]
+    assert names_in_state(project) == before
+
+    for _ in range(2):  # an operator may start over
+        follow(project, *STEPS)
+        assert names_in_state(project) == ["database"]
+
+
+@pytest.mark.parametrize("settings", [{}, {"createNamespace": "false", "snapshotVolume": "claim"}])
+def test_checkout_forgets_all_its_resources(project, settings):
+    import_run(project, run_program(ARGS | settings))
+
+    follow(project, *STEPS)
+
+    assert names_in_state(project) == []
