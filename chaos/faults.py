@@ -226,7 +226,7 @@ FAULTS = (
         lambda it: _cut_zone(it, it.ready_pods("etcd-controller")[0]),
         max_gap=3,
     ),
-    Fault("etcd-rolled", "etcd is rolled", _roll_members, max_gap=1),
+    Fault("etcd-rolled", "etcd is rolled", _roll_members, max_gap=1, max_seconds=90),
     Fault("rolled-with-one-hanging", "etcd is rolled, a member hangs", lambda it: _roll_members(it, [0]), 3),
     # Kubernetes needs up to 24 s to notice that the two members are not ready, and their pods need 10 s to terminate.
     Fault("rolled-with-two-hanging", "etcd is rolled, two hang", lambda it: _roll_members(it, [0, 1]), 60),

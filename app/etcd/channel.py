@@ -27,6 +27,7 @@ _OPTIONS = (
     # Close the connection if a member hangs and a ping goes unanswered for a second (ping_timeout), or if packets are
     # lost and nothing is acknowledged for a second (keepalive_timeout, which gRPC uses as TCP_USER_TIMEOUT). etcd
     # closes connections whose pings arrive less than 5 s apart, so the 6 s interval leaves a second for delayed pings.
+    # etcd also forbids pings while no call is open, and gRPC sends none then. etcd does not limit concurrent calls.
     # By default, gRPC would send only one ping a minute on an idle watch (max_pings_without_data).
     ("grpc.keepalive_time_ms", 6000),
     ("grpc.http2.max_pings_without_data", 0),

@@ -3,6 +3,7 @@
 CLIENT_PORT = 2379
 PEER_PORT = 2380
 METRICS_PORT = 2381
+CLIENT_HTTP_PORT = 2382
 
 # Members are numbered from 0. infra/ha_counter/config/settings.py says why there are never more than this.
 MAX_MEMBERS = 7

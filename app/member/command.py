@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from member.addresses import CLIENT_PORT, MAX_MEMBERS, METRICS_PORT, PEER_PORT, member_name, url_of
+from member.addresses import CLIENT_HTTP_PORT, CLIENT_PORT, MAX_MEMBERS, METRICS_PORT, PEER_PORT, member_name, url_of
 from member.settings import MemberSettings
 from service.tls import CONTROLLER_ROLE, MEMBER_ROLE, Identity, etcd_tls_flags
 
@@ -42,6 +42,9 @@ def for_member(member: MemberSettings, *, existing_cluster: Sequence[int] = ()) 
     # Go programs that listen on 0.0.0.0 also accept IPv6 connections: https://pkg.go.dev/net#Listen
     urls = {
         "listen-client": url_of("0.0.0.0", CLIENT_PORT, tls=tls),
+        # Nothing uses etcd's HTTP API. But if it shared the client port, gRPC would go through Go's HTTP server, where
+        # a watcher that is cut off keeps etcd from stopping. See also https://github.com/etcd-io/etcd/issues/15402
+        "listen-client-http": url_of("127.0.0.1", CLIENT_HTTP_PORT, tls=tls),
         "advertise-client": url_of(member.name, CLIENT_PORT, tls=tls),
         "listen-peer": url_of("0.0.0.0", PEER_PORT, tls=tls),
         "initial-advertise-peer": url_of(member.name, PEER_PORT, tls=tls),

@@ -1,9 +1,12 @@
 """Fixtures with real etcd members and a real backup service, for tests without Kubernetes."""
 
 import os
+import re
 import sys
 import tempfile
+from collections import defaultdict
 from contextlib import ExitStack, closing
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -12,8 +15,14 @@ import pytest
 from backup.metrics import Metrics
 from backup.service import Backup
 from backup.settings import Settings
-from tests.members.cluster import Cluster
+from member import command
+from member.addresses import CLIENT_PORT, PEER_PORT
+from member.settings import MemberSettings
+from service.environment import parse_environment
+from tests.app.environments import MEMBER
+from tests.members.cluster import Cluster, MemberProcess, wait_until
 from tests.members.pausable_replica import SHORT_TIMEOUTS
+from tests.ports import unused_ports
 from tools import etcd_programs
 
 
@@ -51,6 +60,30 @@ def start_cluster(programs, tmp_path):
             cluster = stack.enter_context(closing(Cluster(tmp_path, programs, options)))
             cluster.start()
             return cluster
+
+        yield start
+
+
+@pytest.fixture
+def start_tls_member(programs, tmp_path):
+    """Yield a function that starts a single member with the command line of a pod, but on free loopback ports."""
+    with ExitStack() as stack:
+
+        def start(identity):
+            variables = MEMBER | {
+                "MY_POD_NAME": "etcd-0",
+                "DATA_DIR": f"{tmp_path}/data",
+                "TLS_DIR": str(identity.folder),
+            }
+            _, *flags = command.for_member(parse_environment(MemberSettings, variables))
+            ports = defaultdict(partial(next, unused_ports()))
+            flags = [re.sub(r"//[\w.]+:(\d+)", lambda url: f"//127.0.0.1:{ports[int(url[1])]}", flag) for flag in flags]
+            member = MemberProcess("etcd0", tmp_path, ports[CLIENT_PORT], ports[PEER_PORT])
+            member.command = ["setpriv", "--pdeathsig=KILL", str(programs / "etcd"), *flags, "--unsafe-no-fsync"]
+            member.start()
+            stack.callback(member.kill)
+            wait_until(lambda: "serving client traffic" in (tmp_path / "log").read_text(), "the member serves")
+            return member
 
         yield start
 

@@ -1,8 +1,7 @@
 """The controller and `/status` distinguish a real member with an expired certificate from an unreachable member."""
 
 import json
-import socket
-from contextlib import closing, suppress
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
@@ -14,11 +13,9 @@ from counter.replica import Replica
 from counter.status.status import StatusReader
 from etcd.client import EtcdClient
 from etcd.endpoints import Endpoint
-from service.tls import etcd_tls_flags
 from tests.app.counter.replica_settings import SETTINGS
 from tests.app.identities import Flaw, Identities
-from tests.members.cluster import MemberProcess, wait_until
-from tests.ports import unused_ports
+from tests.members.cluster import wait_until
 
 
 @pytest.fixture
@@ -27,33 +24,13 @@ def identities(tmp_path):
 
 
 @pytest.fixture
-def member(programs, tmp_path, identities, monkeypatch, flaw):
+def member(start_tls_member, identities, monkeypatch, flaw):
     """A member whose certificate has the given flaw, if any. The controller treats it as etcd-0."""
-    ports, identity = unused_ports(), identities.make("root", flaw)
-    member = MemberProcess("etcd0", tmp_path, next(ports), next(ports))
-    clients, peers = (f"https://127.0.0.1:{port}" for port in (member.client_port, member.peer_port))
-    member.command = [
-        *("setpriv", "--pdeathsig=KILL", str(programs / "etcd"), f"--data-dir={member.data_dir}", "--unsafe-no-fsync"),
-        *(f"--listen-client-urls={clients}", f"--advertise-client-urls={clients}", f"--listen-peer-urls={peers}"),
-        *etcd_tls_flags(identity),
-        *etcd_tls_flags(identity, "peer-"),
-        "--peer-skip-client-san-verification=true",
-    ]
+    member = start_tls_member(identities.make("root", flaw))
     monkeypatch.setattr(members_module, "member_name", lambda _: "127.0.0.1")
     monkeypatch.setattr(members_module, "CLIENT_PORT", member.client_port)
     monkeypatch.setattr(members_module, "PEER_PORT", member.peer_port)
-    member.start()
-    try:
-        wait_until(lambda: is_open(member.peer_port), "the member listens")
-        yield member
-    finally:
-        member.kill()
-
-
-def is_open(port):
-    with suppress(OSError), socket.create_connection(("127.0.0.1", port)):
-        return True
-    return False
+    return member
 
 
 @pytest.mark.parametrize(
