@@ -31,8 +31,10 @@ WORKDIR /app
 
 # The shared base of the images whose programs talk to etcd. It has no shell.
 FROM python AS service
-RUN rm /usr/bin/bash /usr/bin/dash /usr/bin/sh
-ENV PYTHONPATH=/packages
+# A .pth file adds the packages to Python's path. PYTHONPATH won't do, because some platforms overwrite it in every pod.
+RUN site=$(python -c 'import site; print(site.getsitepackages()[0])') \
+    && mkdir -p "$site" && echo /packages > "$site/packages.pth" \
+    && rm /usr/bin/bash /usr/bin/dash /usr/bin/sh
 # Disable gRPC's newer EventEngine, which passes every call through four more threads. That makes calls 20% cheaper.
 ENV GRPC_EXPERIMENTS=-event_engine_client
 COPY --from=packages /packages /packages

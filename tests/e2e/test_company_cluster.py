@@ -1,4 +1,4 @@
-"""A team with one namespace, on a platform that injects a proxy and a sidecar into every pod."""
+"""A team with one namespace, on a platform that injects a proxy, PYTHONPATH and a sidecar into every pod."""
 
 import json
 import re
@@ -92,6 +92,7 @@ def team(system, garage, tmp_path):
 def inject(team, proxy):
     """Do to the workloads what a platform's webhooks do to pods, and wait until all pods are replaced."""
     variables = {"HTTP_PROXY": proxy, "HTTPS_PROXY": proxy, "NO_PROXY": "localhost,127.0.0.1,.svc,.cluster.local"}
+    variables["PYTHONPATH"] = "/otel-auto-instrumentation-python"
     image = team.counter.pods("counter")[0]["spec"]["containers"][0]["image"]
     sidecar = {"name": "agent", "image": image, "command": ["python", "-c", SIDECAR]}
     for workload, container in CONTAINERS.items():

@@ -28,6 +28,14 @@ _LOGS_LIMIT = "256Mi"
 _NO_MESH_LABELS = {"sidecar.istio.io/inject": "false", "istio.io/dataplane-mode": "none"}
 _NO_MESH_ANNOTATIONS = {"linkerd.io/inject": "disabled"}
 
+# The operators of OpenTelemetry and of Amazon CloudWatch inject init containers that may violate `restricted`. They do
+# so for each enabled language, whatever a pod runs. Both let a pod's "false" win over its namespace (`annotationValue`
+# in their instrumentation/annotation.go), and CloudWatch's operator adds only the annotations that a pod lacks.
+_NO_INSTRUMENTATION = {
+    f"instrumentation.opentelemetry.io/inject-{language}": "false"
+    for language in ("apache-httpd", "dotnet", "go", "java", "nginx", "nodejs", "python", "sdk")
+}
+
 # By default, cluster-autoscaler won't remove a node that runs a pod with an emptyDir. Our emptyDirs hold only temporary
 # files.
 _SAFE_TO_EVICT = {"cluster-autoscaler.kubernetes.io/safe-to-evict": "true"}
@@ -142,6 +150,7 @@ def pod_template(
                 # Otherwise `kubectl exec` and `logs` choose the first container, which may be an injected sidecar.
                 "kubectl.kubernetes.io/default-container": container.name,
                 **_NO_MESH_ANNOTATIONS,
+                **_NO_INSTRUMENTATION,
                 **(_SAFE_TO_EVICT if scratch else {}),
                 **_scrape_annotations(shared, workload),
             },
