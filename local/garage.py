@@ -31,6 +31,7 @@ rpc_secret = "{rpc_secret}"
 [s3_api]
 s3_region = "{region}"
 api_bind_addr = "{address}"
+root_domain = ".s3.test"  # BUCKET.s3.test is a virtual host
 """
 
 

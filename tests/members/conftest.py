@@ -15,6 +15,7 @@ import pytest
 from backup.metrics import Metrics
 from backup.service import Backup
 from backup.settings import Settings
+from local.garage import running_garage
 from member import command
 from member.addresses import CLIENT_PORT, PEER_PORT
 from member.settings import MemberSettings
@@ -23,7 +24,7 @@ from tests.app.environments import MEMBER
 from tests.members.cluster import Cluster, MemberProcess, wait_until
 from tests.members.pausable_replica import SHORT_TIMEOUTS
 from tests.ports import unused_ports
-from tools import etcd_programs
+from tools import conda_forge, etcd_programs
 
 
 @pytest.fixture(scope="session")
@@ -86,6 +87,14 @@ def start_tls_member(programs, tmp_path):
             return member
 
         yield start
+
+
+@pytest.fixture
+def garage(tmp_path):
+    if not conda_forge.runs_here():
+        pytest.skip("run the tests with a bucket on Linux on x86-64")
+    with running_garage(tmp_path / "garage") as server:
+        yield server
 
 
 @pytest.fixture

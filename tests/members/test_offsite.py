@@ -8,7 +8,6 @@ import socket
 import time
 from contextlib import closing, suppress
 from datetime import timedelta
-from types import SimpleNamespace
 
 import pytest
 from aetcd.rpc import TxnRequest
@@ -17,30 +16,18 @@ from prometheus_client import generate_latest
 
 from backup import backlog
 from backup.offsite import offsite
-from backup.offsite.bucket import BEGINNING, Bucket, OffsiteError
 from backup.problems import SnapshotError
 from etcd import keys
 from etcd.client import EtcdClient
 from etcd.endpoints import Endpoint
 from etcd.operations import delete, put
-from local.garage import BUCKET, REGION, running_garage
+from local.garage import BUCKET, REGION
 from member import journal
-from member.messages import DataVersion
 from service.epochs import View, parse_epoch
-from tests.app.identities import Identities
-from tests.members.bucket_proxy import bucket_proxy, with_object_lock, without_checksums
+from tests.members.bucket_proxy import bucket_proxy
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.monitoring.promtool import alert_errors
 from tests.ports import unused_ports
-from tools import conda_forge
-
-pytestmark = pytest.mark.skipif(not conda_forge.runs_here(), reason="run the tests with a bucket on Linux on x86-64")
-
-
-@pytest.fixture
-def garage(tmp_path):
-    with running_garage(tmp_path / "garage") as server:
-        yield server
 
 
 @pytest.fixture
@@ -468,30 +455,3 @@ def test_refused_snapshots_alert_while_journal_arrives(running, start, garage, m
 
     if shutil.which("promtool"):
         assert alert_errors(metrics, "the bucket refuses a request", tmp_path) == ""
-
-
-def bucket_behind(url, garage, **settings):
-    keys = {"offsite_access_key_id": garage.access_key_id, "offsite_secret_access_key": garage.secret_access_key}
-    place = {"offsite_url": f"s3://{BUCKET}", "offsite_endpoint": url, "offsite_region": REGION, "offsite_owner": "a/b"}
-    return Bucket(SimpleNamespace(**{"offsite_authority": ""} | place | keys | settings))
-
-
-@pytest.mark.parametrize("size", [100, 11 << 20], ids=["one request", "multipart"])
-@pytest.mark.parametrize("refusal", [with_object_lock, without_checksums])
-def test_checksums_are_sent_only_where_required(garage, refusal, size):
-    content = secrets.token_bytes(size)
-    with bucket_proxy(garage.endpoint, refusal) as url:
-        bucket = bucket_behind(url, garage)
-
-        bucket.add_piece(DataVersion(1, 1), 1, content)
-
-        [piece] = bucket.pieces(BEGINNING)
-        assert b"".join(bucket.read(piece.name)) == content
-
-
-def test_custom_ca_is_trusted_only_if_set(garage, tmp_path):
-    identity = Identities(tmp_path).make("root")
-    with bucket_proxy(garage.endpoint, identity=identity) as url:
-        with pytest.raises(OffsiteError, match="set offsiteAuthority"):
-            bucket_behind(url, garage).snapshots(BEGINNING)
-        assert bucket_behind(url, garage, offsite_authority=identity.authorities.read_text()).snapshots(BEGINNING) == []

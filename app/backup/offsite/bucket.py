@@ -10,7 +10,7 @@ name. S3 lists objects by name, so the oldest come first.
 
 import re
 import secrets
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -30,6 +30,7 @@ from backup.snapshots import Snapshot
 from member.messages import DataVersion
 
 if TYPE_CHECKING:
+    from obstore import ObjectMeta
     from obstore.store import ClientConfig
 
 _VERSION = r"E(?P<epoch>[0-9]{6,})-R(?P<revision>[0-9]{20})-C(?P<cluster>[0-9a-f]{16})"
@@ -99,7 +100,7 @@ class Bucket:
         options: ClientConfig = {"allow_http": True, "read_timeout": _READ_TIMEOUT, "timeout": _REQUEST_TIMEOUT}
         if settings.offsite_authority:
             options["root_certificate"] = settings.offsite_authority
-        new_store = partial(
+        self._new_store = partial(
             S3Store,
             bucket,
             prefix=prefix or None,
@@ -110,13 +111,15 @@ class Bucket:
             client_options=options,
             retry_config={"max_retries": 1},  # the backup service retries on its own, and logs the reason
         )
-        self._store = new_store()
-        self._store_with_checksums = new_store(checksum_algorithm="SHA256")
+        self._may_be_virtual_host = self._endpoint.lower().partition("://")[2].startswith(f"{bucket}.")
+        self._create_stores(is_virtual_host=False)
 
     def snapshots(self, since: DataVersion) -> list[StoredSnapshot]:
-        """Return the snapshots that have at least this version, the newest first."""
-        with self._translate_errors():
-            listed = self._store.list("snapshots", offset=f"snapshots/{_format(since)}").collect()
+        """Return the snapshots that have at least this version, the newest first.
+
+        Call this before any other method, because it finds out how to address the bucket.
+        """
+        listed = self._list_snapshots(offset=f"snapshots/{_format(since)}")
         # After a stack was renamed, two owners may have uploaded the same revision.
         listed = sorted(listed, key=lambda each: each["last_modified"], reverse=True)
         snapshots = [
@@ -161,6 +164,26 @@ class Bucket:
     def add_piece(self, version: DataVersion, cluster: int, lines: bytes) -> None:
         """Upload journal lines as one piece. `version` is the version of the last line."""
         self._put(f"journal/{_format(version)}-C{cluster:016x}-{secrets.token_hex(4)}", BytesIO(lines))
+
+    def _create_stores(self, *, is_virtual_host: bool) -> None:
+        new_store = partial(self._new_store, virtual_hosted_style_request=is_virtual_host)
+        self._store, self._store_with_checksums = new_store(), new_store(checksum_algorithm="SHA256")
+
+    def _list_snapshots(self, offset: str) -> Sequence["ObjectMeta"]:
+        """List the snapshots' objects. Switch to virtual-hosted requests if the server shows that it expects them.
+
+        The host name is no proof, as the bucket `minio` at minio.example.com shows, and a wrong guess would make the
+        bucket seem empty. But only a virtual host takes the path /BUCKET for an object, and responds with NoSuchKey.
+        """
+        try:
+            with self._translate_errors():
+                return self._store.list("snapshots", offset=offset).collect()
+        except OffsiteError as error:
+            if not self._may_be_virtual_host or "NoSuchKey" not in str(error):
+                raise
+        self._create_stores(is_virtual_host=True)
+        with self._translate_errors():
+            return self._store.list("snapshots", offset=offset).collect()
 
     def _put(self, name: str, content: IO[bytes]) -> None:
         """Upload an object. Send checksums once the server has required them, as it does with Object Lock.

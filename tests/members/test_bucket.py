@@ -1,0 +1,54 @@
+"""The bucket's client with a real S3 server. A proxy adds the requirements of other servers."""
+
+import secrets
+from types import SimpleNamespace
+
+import pytest
+
+from backup.offsite.bucket import BEGINNING, Bucket, OffsiteError
+from local.garage import BUCKET, REGION
+from member.messages import DataVersion
+from tests.app.identities import Identities
+from tests.members.bucket_proxy import bucket_proxy, with_object_lock, without_checksums
+
+
+def bucket_behind(url, garage, **settings):
+    keys = {"offsite_access_key_id": garage.access_key_id, "offsite_secret_access_key": garage.secret_access_key}
+    place = {"offsite_url": f"s3://{BUCKET}", "offsite_endpoint": url, "offsite_region": REGION, "offsite_owner": "a/b"}
+    return Bucket(SimpleNamespace(**{"offsite_authority": ""} | place | keys | settings))
+
+
+@pytest.mark.parametrize("size", [100, 11 << 20], ids=["one request", "multipart"])
+@pytest.mark.parametrize("refusal", [with_object_lock, without_checksums])
+def test_checksums_are_sent_only_where_required(garage, refusal, size):
+    content = secrets.token_bytes(size)
+    with bucket_proxy(garage.endpoint, refusal) as url:
+        bucket = bucket_behind(url, garage)
+
+        bucket.add_piece(DataVersion(1, 1), 1, content)
+
+        [piece] = bucket.pieces(BEGINNING)
+        assert b"".join(bucket.read(piece.name)) == content
+
+
+def test_custom_ca_is_trusted_only_if_set(garage, tmp_path):
+    identity = Identities(tmp_path).make("root")
+    with bucket_proxy(garage.endpoint, identity=identity) as url:
+        with pytest.raises(OffsiteError, match="set offsiteAuthority"):
+            bucket_behind(url, garage).snapshots(BEGINNING)
+        assert bucket_behind(url, garage, offsite_authority=identity.authorities.read_text()).snapshots(BEGINNING) == []
+
+
+@pytest.mark.parametrize("domain", ["s3.test", "example.test"], ids=["virtual host", "server named like the bucket"])
+def test_host_may_begin_with_bucket_name(garage, monkeypatch, domain):
+    objects, snapshot = garage.client(), f"snapshots/E000001-R{1:020}-C{1:016x}-20300101T000000Z-00/a/b.db"
+    objects.put(snapshot, b"data")
+    with bucket_proxy(garage.endpoint, with_object_lock) as url:
+        monkeypatch.setenv("HTTP_PROXY", url)  # so that the host name needs no DNS
+        monkeypatch.setenv("NO_PROXY", "127.0.0.1")
+        bucket = bucket_behind(f"http://{BUCKET}.{domain}", garage)
+
+        assert [b"".join(bucket.read(stored.name)) for stored in bucket.snapshots(BEGINNING)] == [b"data"]
+        bucket.add_piece(DataVersion(1, 2), 1, b"lines")
+
+    assert [each["path"].partition("/")[0] for each in objects.list().collect()] == ["journal", "snapshots"]
