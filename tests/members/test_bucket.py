@@ -52,3 +52,12 @@ def test_host_may_begin_with_bucket_name(garage, monkeypatch, domain):
         bucket.add_piece(DataVersion(1, 2), 1, b"lines")
 
     assert [each["path"].partition("/")[0] for each in objects.list().collect()] == ["journal", "snapshots"]
+
+
+def test_redirect_to_another_region_names_the_setting(garage):
+    """Amazon S3 sends this redirect without a Location header."""
+    with (
+        bucket_proxy(garage.endpoint, lambda *_: (301, b"<Error><Code>PermanentRedirect</Code></Error>")) as url,
+        pytest.raises(OffsiteError, match=r"^the bucket refuses a request: .* Correct offsiteRegion"),
+    ):
+        bucket_behind(url, garage).snapshots(BEGINNING)

@@ -219,6 +219,8 @@ class Bucket:
 def _explain(error: str) -> tuple[Reason, str]:
     """Return the reason for an obstore error, and the message from the server or the network layer."""
     status = re.search(r"status code: ([0-9]{3}[^:\n]*)", error)
+    if "redirect without LOCATION" in error:  # Amazon S3's 301, whose status and body obstore omits
+        return Reason.REFUSED, "it is in another region. Correct offsiteRegion, and offsiteEndpoint if that is set"
     if status is None:
         # The last of the nested errors is the cause, such as "Connection refused".
         causes = re.findall(r'(?:message|error): "(.+)"|(TimedOut|InvalidCertificate\(\s*\w+)', error)
