@@ -66,6 +66,7 @@ config:
   offsiteEndpoint: {type: string, default: ""}
   offsiteRegion: {type: string, default: ""}
   offsiteAuthority: {type: string, default: ""}
+  offsiteEncryption: {type: string, default: ""}
   offsiteAccessKeyId: {type: string, default: ""}
   offsiteSecretAccessKey: {type: string, default: ""}
   offsiteFormerOwner: {type: string, default: ""}

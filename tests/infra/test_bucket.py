@@ -28,6 +28,7 @@ BUCKET = {"offsite_url": "s3://numbers/prod", "offsite_access_key_id": "me", "of
         ("offsite_endpoint", "'https://s3.example.com/'", "https://s3.example.com"),
         ("offsite_endpoint", "http://[fd00::7]:3900", "http://[fd00::7]:3900"),
         ("offsite_secret_access_key", "ab+c/\n", "ab+c/"),
+        ("offsite_encryption", "aes256 ", "AES256"),
         ("offsite_read_only", " True", True),
     ],
 )
@@ -52,6 +53,7 @@ def test_pasted_values_are_normalized(name, typed, meant):
         ({"offsite_former_owner": "prod"}, ["offsiteFormerOwner is 'prod': it must be PROJECT/STACK"]),
         ({"offsite_authority": "ca.pem"}, ["offsiteAuthority is 'ca.pem': it must be the certificate"]),
         ({"offsite_authority": "-----BEGIN PRIVATE KEY-----\nsesame"}, ["offsiteAuthority is invalid: "]),
+        ({"offsite_encryption": True}, ["offsiteEncryption is 'true': it must be AES256 or aws:kms"]),
         ({"offsite_read_only": "yes"}, ["offsiteReadOnly is 'yes': it must be true or false"]),
         (
             {"offsite_read_only": True, "offsite_former_owner": "a/b"},

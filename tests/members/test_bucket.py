@@ -9,6 +9,8 @@ from backup.offsite.bucket import BEGINNING, Bucket, OffsiteError
 from local.garage import BUCKET, REGION
 from member.messages import DataVersion
 from tests.app.identities import Identities
+from tests.infra.component import ARGS
+from tests.infra.program_run import DEPLOYMENT, run_program
 from tests.members.bucket_proxy import bucket_proxy, with_object_lock, without_checksums
 
 
@@ -61,3 +63,26 @@ def test_redirect_to_another_region_names_the_setting(garage):
         pytest.raises(OffsiteError, match=r"^the bucket refuses a request: .* Correct offsiteRegion"),
     ):
         bucket_behind(url, garage).snapshots(BEGINNING)
+
+
+@pytest.mark.parametrize(("encryption", "size"), [("AES256", 100), ("aws:kms", 100), ("AES256", 11 << 20)])
+def test_encryption_setting_satisfies_the_bucket_policy(garage, monkeypatch, encryption, size):
+    def policy(method, headers, body):
+        """Like Amazon S3, expect the header only in the request that creates an object, and not in its parts."""
+        creates_object = (method, len(body)) in (("PUT", size), ("POST", 0))
+        is_allowed = headers["x-amz-server-side-encryption"] == (encryption if creates_object else None)
+        return None if is_allowed else (403, b"<Error><Code>AccessDenied</Code></Error>")
+
+    config = {"offsiteUrl": "s3://numbers", "offsiteAccessKeyId": "me", "offsiteSecretAccessKey": "sesame"}
+    backup = run_program(ARGS | config | {"offsiteEncryption": encryption}).find(DEPLOYMENT, "etcd-backup")
+    with bucket_proxy(garage.endpoint, policy) as url:
+        with pytest.raises(OffsiteError, match="may require offsiteEncryption"):
+            bucket_behind(url, garage).add_piece(DataVersion(1, 1), 1, bytes(size))
+        for variable in backup.inputs["spec"]["template"]["spec"]["containers"][0]["env"]:
+            monkeypatch.setenv(variable["name"], variable.get("value", ""))
+        bucket = bucket_behind(url, garage)
+
+        bucket.add_piece(DataVersion(1, 1), 1, bytes(size))
+
+        [piece] = bucket.pieces(BEGINNING)
+        assert b"".join(bucket.read(piece.name)) == bytes(size)

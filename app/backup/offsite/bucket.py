@@ -236,7 +236,10 @@ def _explain(error: str) -> tuple[Reason, str]:
     if re.search("quota|StorageFull", detail, re.IGNORECASE):
         return Reason.FULL, detail
     if status[1].startswith(("401", "403")):
-        return Reason.KEYS, f"{detail}. Check offsiteAccessKeyId, offsiteSecretAccessKey, and the key's permissions"
+        return Reason.KEYS, (
+            f"{detail}. Check offsiteAccessKeyId, offsiteSecretAccessKey, and the key's permissions. If only uploads "
+            "are denied, the bucket's policy may require offsiteEncryption"
+        )
     if status[1].startswith("413"):
         return Reason.REFUSED, f"{detail}. Configure the server, or its proxy, to accept requests of 6 MiB"
     if status[1].startswith("5"):

@@ -86,6 +86,7 @@ class HaCounterArgs(TypedDict, total=False):
     offsite_endpoint: Input[str]
     offsite_region: Input[str]
     offsite_authority: Input[str]
+    offsite_encryption: Input[str]
     offsite_access_key_id: Input[str]
     offsite_secret_access_key: Input[str]
     offsite_former_owner: Input[str]

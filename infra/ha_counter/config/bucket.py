@@ -27,6 +27,8 @@ def clean(key: str, text: str) -> str:
     text = re.sub(r"""^(["'])(.*)\1$""", r"\2", text.strip()).strip()
     if key in ("offsiteUrl", "offsiteEndpoint") and (url := re.fullmatch(r"(\w+)://(.+?)/*", text)):
         return f"{url[1].lower()}://{url[2]}"
+    if key == "offsiteEncryption":
+        return {"aes256": "AES256", "aws:kms": "aws:kms"}.get(text.lower(), text)
     return text.lower() if key == "offsiteReadOnly" else text
 
 

@@ -184,6 +184,7 @@ KEYS = {
             "run `pulumi config set offsiteAuthority < FILE`, or pass the file's content to HaCounter",
         )
     ),
+    "offsiteEncryption": Key(matching('AES256 or aws:kms, or "" for the bucket\'s default', "|AES256|aws:kms")),
     "offsiteAccessKeyId": Key(
         matching(f"the ID of an access key for the bucket. {_NO_IDENTITIES}", r"[!-~]*"), is_secret=True
     ),

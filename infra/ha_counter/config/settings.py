@@ -68,6 +68,7 @@ class Settings(TypedDict):
     offsite_endpoint: str
     offsite_region: str
     offsite_authority: str
+    offsite_encryption: str
     offsite_access_key_id: str
     offsite_secret_access_key: str
     offsite_former_owner: str

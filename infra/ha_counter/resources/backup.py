@@ -108,6 +108,7 @@ def _bucket_variables(settings: Settings, access_keys: core.Secret) -> dict[str,
         "OFFSITE_ENDPOINT": settings["offsite_endpoint"],
         "OFFSITE_REGION": settings["offsite_region"],
         "OFFSITE_AUTHORITY": settings["offsite_authority"],
+        "AWS_SERVER_SIDE_ENCRYPTION": settings["offsite_encryption"],  # the S3 client reads this variable itself
         "OFFSITE_OWNER": own_name(),
         "OFFSITE_FORMER_OWNER": settings["offsite_former_owner"],
         "OFFSITE_READ_ONLY": "true" if settings["offsite_read_only"] else "",
