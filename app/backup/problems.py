@@ -5,6 +5,7 @@ import logging
 from backup.metrics import Metrics
 from etcd.errors import EtcdError
 from member.standalone_etcd import DataOperationError
+from service import files
 
 _log = logging.getLogger(__name__)
 
@@ -40,10 +41,11 @@ class Problems:
         return self._reasons.get(work)
 
     def begin(self, work: str, error: Exception) -> None:
+        reason = files.explain(error) or type(error).__name__
         if work not in self._reasons:
             self._metrics.failures.labels(work).inc()
-            _log.warning("operation failed (%s), retrying: %s", _TITLES.get(work, work), error)
-        self._reasons[work] = str(error) or type(error).__name__
+            _log.warning("operation failed (%s), retrying: %s", _TITLES.get(work, work), reason)
+        self._reasons[work] = reason
 
     def end(self, work: str) -> None:
         if self._reasons.pop(work, None) is not None:

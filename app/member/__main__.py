@@ -6,6 +6,7 @@ import sys
 
 from member.launcher import Launcher
 from member.settings import MemberSettings
+from service import files
 from service.environment import SettingsError, new_parser, parse_environment
 
 # Some platforms inject HTTPS_PROXY into every pod, and etcd would send its peer traffic there. The pod's own spec can't
@@ -27,7 +28,7 @@ def main() -> int:
         print(error, file=sys.stderr)
         return 2
     except OSError as error:
-        print(f"etcd can't be started: {error}", file=sys.stderr)
+        print(f"etcd can't be started: {files.explain(error)}", file=sys.stderr)
         return 1
 
 

@@ -76,3 +76,13 @@ def sha256(path: Path) -> str:
     """Return the hash of a file, in hex. Raises OSError."""
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()
+
+
+def explain(error: Exception) -> str:
+    """Return an error's message. If a volume's permissions are the cause, add what to change."""
+    if not (isinstance(error, PermissionError) and error.filename):
+        return str(error)
+    return (
+        f"{error}. User {os.geteuid()} must be able to write to the volume. Use a storage driver that applies the "
+        "pod's fsGroup, or make this user the volume's owner"
+    )

@@ -159,3 +159,22 @@ def test_unusable_data_dir_is_one_message(tmp_path):
     assert process.returncode == 1
     assert output.startswith("etcd can't be started: ")
     assert output.count("\n") == 1
+
+
+@pytest.mark.parametrize("program", ["member", "backup"])
+def test_inaccessible_volume_names_user_and_fs_group(tmp_path, unused_ports, program):
+    volume, user = tmp_path / "volume", os.geteuid() or 65532
+    volume.mkdir(mode=0)
+    port, metrics_port, etcd = map(str, unused_ports)
+    folders = {"DATA_DIR": f"{volume}/data", "SNAPSHOTS_DIR": str(volume), "SCRATCH_DIR": "/"}
+    address = {"MY_POD_IP": "127.0.0.1", "ETCD_ENDPOINTS": f"http://127.0.0.1:{etcd}"}
+    variables = BACKUP | MEMBER | folders | address | {"PORT": port, "METRICS_PORT": metrics_port}
+    # Import everything first, because the user may lack permission to read this machine's Python.
+    script = f"import encodings.idna, os; from {program}.__main__ import main; os.setuid({user}); main()"
+    with start("-c", script, **variables) as process:
+        try:
+            message = next(line for line in process.stdout if "Permission denied" in line)
+        finally:
+            process.kill()
+    assert f"User {user} must be able to write" in message
+    assert "fsGroup" in message

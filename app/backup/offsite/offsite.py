@@ -21,6 +21,7 @@ from backup.settings import Settings
 from backup.snapshots import Snapshot, Snapshots
 from etcd.errors import EtcdError
 from member.messages import DataVersion
+from service import files
 from service.advice import add_flags
 
 # Seconds between iterations of each thread. If the whole cluster is lost, so are the changes of this interval plus the
@@ -155,7 +156,7 @@ class Offsite:
             except OffsiteError as error:
                 self._problems.begin(kind, error)
             except FAILURES as error:
-                self._problems.begin(kind, OffsiteError(Reason.LOCAL, str(error)))
+                self._problems.begin(kind, OffsiteError(Reason.LOCAL, files.explain(error)))
             stopping.wait(INTERVAL)
 
     # The thread for snapshots
