@@ -30,6 +30,7 @@ _CONTROLLERS = (
     "persistentvolumeclaim-protection-controller",
     "pod-garbage-collector-controller",
     "replicaset-controller",
+    "resourcequota-controller",
     "serviceaccount-controller",
     "taint-eviction-controller",
 )
