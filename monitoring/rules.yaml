@@ -273,12 +273,15 @@ groups:
         annotations:
           summary: A snapshot in {{ $labels.namespace }} is damaged.
           runbook: docs/alerts.md#backupchainbroken
+      # The backup service deletes snapshots to keep the volume below 75%, so the usage alone would hide the problem.
       - alert: BackupVolumeNearlyFull
-        expr: max by (namespace) (1 - backup_volume_free_bytes / backup_volume_size_bytes) > 0.85
+        expr: |-
+          max by (namespace) (1 - backup_volume_free_bytes / backup_volume_size_bytes) > 0.75
+          or sum by (namespace) (increase(backup_early_deletions_total[2h])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The snapshot volume in {{ $labels.namespace }} is nearly full.
+          summary: The snapshot volume in {{ $labels.namespace }} is nearly full, so retention is shortened.
           runbook: docs/alerts.md#backupvolumenearlyfull
       # The backup service exports exactly one `backup_offsite_problem` series. If uploads are only slow, its reason is
       # "none".

@@ -32,6 +32,9 @@ class Metrics:
         )
         self.proofs = self._counter("proofs", "Snapshots that were verified.", outcome=("proven", "failed"))
         self.restore_files = self._counter("restore_files", "Attempts to export a file.", outcome=("made", "failed"))
+        self.early_deletions = Counter(
+            "backup_early_deletions", "Snapshots that were deleted early to free space.", registry=self.registry
+        )
         work_kinds = ("snapshot", "log", "upload", "retention", "volume", "offsite", "offsite_log")
         self.failures = self._counter("failures", "Times that an operation started to fail.", what=work_kinds)
 

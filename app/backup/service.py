@@ -300,7 +300,9 @@ class Backup:
         """Delete old snapshots and journal files, and update the volume usage metrics."""
         with self._write_lock:
             self._snapshots.reload()
-            self._snapshots.remove_old()
+            for name in self._snapshots.remove_old():
+                self._metrics.early_deletions.inc()
+                _log.warning("retention is shortened, because the snapshot volume is over 75%% full: deleted %s", name)
         cluster = self._journal.cluster
         if cluster and (revisions := self._snapshots.revisions_of(cluster)):
             self._metrics.log_bytes.set(self._journal.remove_old(cluster, revisions[-_SNAPSHOTS_WITH_JOURNAL:][0]))

@@ -176,15 +176,16 @@ class Snapshots:
         self.usable = {other: snapshot for other, snapshot in self.usable.items() if other != name}
         self.unusable = {**self.unusable, name: reason}
 
-    def remove_old(self) -> None:
+    def remove_old(self) -> set[str]:
         """Delete old and incomplete snapshots. The caller must ensure that no snapshot is added concurrently.
 
-        Unusable snapshots are kept, so that operators can examine them.
+        Unusable snapshots are kept, so that operators can examine them. Returns the names of the snapshots that were
+        deleted only to free space.
         """
         volume = os.statvfs(self.folder)
-        kept = _names_to_keep(
-            self.usable.values(), self.needed, is_full=volume.f_bavail < MIN_FREE_SHARE * volume.f_blocks
-        )
+        is_full = volume.f_bavail < MIN_FREE_SHARE * volume.f_blocks
+        kept = _names_to_keep(self.usable.values(), self.needed, is_full=is_full)
+        deleted_early = _names_to_keep(self.usable.values(), self.needed, is_full=False) - kept
         for name in self.usable.keys() - kept:
             # Delete the description first. The loop below then deletes the orphaned database file.
             (self.folder / f"{name}.json").unlink(missing_ok=True)
@@ -194,6 +195,7 @@ class Snapshots:
         for path in [*databases, *self.folder.glob(f"*{files.PART_SUFFIX}")]:
             if not files.exists(path.with_suffix(".json")):
                 path.unlink(missing_ok=True)
+        return deleted_early
 
     def verify(self, snapshot: Snapshot) -> None:
         """Check a snapshot's SHA-256. Raises ValueError on a mismatch, or if the volume works but the file doesn't."""

@@ -229,3 +229,16 @@ def test_restore_names_the_counters_that_go_back(start_cluster, start_backup, mo
     ]
     assert result.stdout.startswith("restored: epoch 2\nCurrent counters:\n  added ")
     assert result.stdout.endswith("  and 29,992 more\n")
+
+
+def test_shortened_retention_is_logged_and_counted(cluster, start_backup, monkeypatch, caplog):
+    backup = start_backup(cluster.endpoints)
+    wait_until(lambda: backup.summary.snapshot_age() is not None, "the first snapshot")
+    oldest = backup.find_snapshot("latest")
+    for _ in range(2):
+        backup.take_snapshot("request")
+
+    monkeypatch.setattr("backup.snapshots.MIN_FREE_SHARE", 1)
+
+    wait_until(lambda: f"over 75% full: deleted {oldest.name}" in caplog.text, "the warning")
+    assert backup._metrics.registry.get_sample_value("backup_early_deletions_total") == 1

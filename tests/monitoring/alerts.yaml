@@ -434,7 +434,20 @@ tests:
     input_series:
       - *watched
       - {series: 'backup_volume_size_bytes{namespace="n"}', values: 100x30}
-      - {series: 'backup_volume_free_bytes{namespace="n"}', values: 50x10 10x20}
+      - {series: 'backup_volume_free_bytes{namespace="n"}', values: 26x10 24x20}
+    promql_expr_test:
+      - {eval_time: 10m, expr: *firing, exp_samples: []}
+      - eval_time: 20m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="BackupVolumeNearlyFull"}', value: 1}
+  - name: BackupVolumeNearlyFull, although deletions keep enough space free
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'backup_volume_size_bytes{namespace="n"}', values: 100x30}
+      - {series: 'backup_volume_free_bytes{namespace="n"}', values: 30x30}
+      - {series: 'backup_early_deletions_total{namespace="n"}', values: 0x10 1x20}
     promql_expr_test:
       - {eval_time: 10m, expr: *firing, exp_samples: []}
       - eval_time: 20m
