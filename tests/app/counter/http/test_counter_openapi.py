@@ -30,3 +30,10 @@ def test_totals_and_values_have_64_bits(client):
     schemas = re.findall(r'"(value|first|total|limit)": (\{"type": [^}]*)', client.simulate_get("/openapi.json").text)
     assert {name for name, _ in schemas} == {"value", "first", "total", "limit"}
     assert [name for name, schema in schemas if '"format": "int64"' not in schema] == []
+
+
+def test_all_object_schemas_have_names(client):
+    """Generated clients would otherwise have models with names like InlineObject."""
+    response = client.simulate_get("/openapi.json")
+    named = [schema for schema in response.json["components"]["schemas"].values() if "properties" in schema]
+    assert response.text.count('"properties"') == len(named)

@@ -13,17 +13,18 @@ class ValidatingClient(TestClient):
         operations = paths.get(path) or paths.get(f"{path.rpartition('/')[0]}/{{name}}", {})
         operation = operations.get("get") or operations.get("post")
         if operation is not None and method in ("GET", "POST") and result.status_code != 405:
-            validate_response(result, operation["responses"], document["components"]["responses"])
+            validate_response(result, operation["responses"], document["components"])
         return result
 
 
-def validate_response(result, responses, shared_responses):
+def validate_response(result, responses, components):
     description = responses.get(str(result.status_code), responses["default"])
     if "$ref" in description:
-        description = shared_responses[description["$ref"].rpartition("/")[2]]
+        description = components["responses"][description["$ref"].rpartition("/")[2]]
     media_type = result.headers["content-type"]
     content = result.text if media_type == "text/plain" else result.json
-    validate(content, without_undeclared_fields(description["content"][media_type]["schema"]), cls=OAS31Validator)
+    schema = {**description["content"][media_type]["schema"], "components": {"schemas": components["schemas"]}}
+    validate(content, without_undeclared_fields(schema), cls=OAS31Validator)
     for name, header in description.get("headers", {}).items():
         if name in result.headers:
             validate(result.headers[name], header["schema"], cls=OAS31Validator)
