@@ -65,6 +65,7 @@ class EtcdClient(MemberClient):
             self._failures.labels(_failure_reason(error)).inc()
             if isinstance(error, EtcdUnavailableError) and not self._is_unavailable:
                 self._is_unavailable = True
+                # This is normal in a new pod, until etcd has started and the NetworkPolicies include the pod.
                 _log.warning("etcd does not answer: %s", error)
             raise
         if self._is_unavailable:

@@ -116,7 +116,9 @@ class Recovery:
         # This replica may have hung since it read the views, so the transaction checks that they are unchanged.
         operations = [put(keys.EPOCH, recovered_epoch.encode()), delete_prefix(keys.VIEW_PREFIX)]
         if self._write([unchanged_since(newest_revision, keys.VIEW_PREFIX)], operations):
-            if is_complete:
+            if is_new:
+                _log.info("the first epoch has begun")
+            elif is_complete:
                 _log.warning("count recovered: no value is missing")
             else:
                 _log.warning("count recovered: the last increments may be lost, so duplicate values are possible")
