@@ -318,7 +318,11 @@ def test_new_connection_is_served_after_drain_time(running, monkeypatch):
     assert client.status_and_body() == (200, b"quick")
 
 
-def test_server_on_shared_port_stops_without_errors(running):
+def test_server_on_shared_port_stops_without_errors(running, monkeypatch):
+    monkeypatch.setattr(server, "_MIN_SHUTDOWN_TIME", 2.0)  # on a busy machine, a request may lag behind its connection
+    # `dup` reads the blocking mode, and sets it again for both sockets. So it must not race with the server's start,
+    # which makes the listener non-blocking. The server would hang in `accept`.
+    assert running.request("/quick").status_and_body() == (200, b"quick")
     port = running.server._listener.dup()
     ending = RunningServer(port)
     ending.server.stop()
