@@ -17,7 +17,7 @@ An increment may skip numbers because of its `above`, and leaves the total uncha
 committer and the batch's owner both call `apply_increments` with the same totals, so they agree on all values.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
@@ -96,9 +96,10 @@ class Batch:
         return frozenset((self.receipt.encode(), *self.result_keys))
 
     @cached_property
-    def counter_names(self) -> frozenset[str]:
+    def counter_names(self) -> Set[str]:
         """The names of the counters that the batch increments."""
-        return frozenset(each.name for each in self.increments)
+        # A frozenset's order differs between processes, so a run of the model could not be reproduced.
+        return dict.fromkeys(each.name for each in self.increments).keys()
 
 
 @dataclass(frozen=True)

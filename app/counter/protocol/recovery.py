@@ -163,7 +163,7 @@ def encode_view(state: EpochState) -> bytes:
     """Encode the view of a replica with this state. `parse_view` decodes it."""
     fields = {"epoch": state.epoch.number, "count_epoch": state.epoch.count_epoch, "at": state.watched_revision}
     return json.dumps(
-        fields | {"since": state.results_since, "living": [*state.receipts], "own": [*state.own_receipts]}
+        fields | {"since": state.results_since, "living": [*state.receipts], "own": sorted(state.own_receipts)}
     ).encode()
 
 

@@ -19,17 +19,21 @@ _SCHEDULES_PER_JOB = 50
 
 
 def run_schedules(seed, first, rule=""):
-    """Run one job's schedules. Returns the first failure and how many schedules it took, or None if all pass."""
+    """Run one job's schedules up to the first failure.
+
+    Returns that failure, or None if all pass, and the number of schedules that ended at the known limit.
+    """
     logging.disable()
+    at_limit = 0
     with RULES[rule]() if rule else nullcontext():
         for number in range(first, first + _SCHEDULES_PER_JOB):
             try:
                 run_schedule(f"{seed} {number}", Counter())
             except KnownLimitError:
-                pass
+                at_limit += 1
             except Exception as error:  # without a rule, the protocol may fail in any way
-                return f"{error!r}, after {number + 1} schedules"
-    return None
+                return f"{error!r}, after {number + 1} schedules", at_limit
+    return None, at_limit
 
 
 def main():
@@ -43,12 +47,17 @@ def main():
     firsts = range(0, arguments.schedules, _SCHEDULES_PER_JOB)
     is_as_expected = True
     for rule in ("", *RULES):
+        failure, at_limit = None, 0
         with ProcessPoolExecutor(os.cpu_count()) as processes:
-            failures = processes.map(run_schedules, itertools.repeat(arguments.seed), firsts, itertools.repeat(rule))
-            failure = next(filter(None, track(failures, rule or "unchanged", len(firsts), transient=True)), None)
+            jobs = processes.map(run_schedules, itertools.repeat(arguments.seed), firsts, itertools.repeat(rule))
+            for failure, at_limit_in_job in track(jobs, rule or "unchanged", len(firsts), transient=True):
+                at_limit += at_limit_in_job
+                if failure:
+                    break
             processes.shutdown(cancel_futures=True)
         is_as_expected &= (failure is None) == (rule == "")
-        print(f"{rule and 'without: '}{rule or 'unchanged'}: {failure or 'nothing found'}", flush=True)
+        result = f"{failure or 'nothing found'}; {at_limit} schedules ended at the known limit"
+        print(f"{rule and 'without: '}{rule or 'unchanged'}: {result}", flush=True)
     return 0 if is_as_expected else 1
 
 

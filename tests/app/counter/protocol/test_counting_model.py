@@ -2,6 +2,9 @@
 
 import contextlib
 import logging
+import os
+import subprocess
+import sys
 from collections import Counter
 
 import pytest
@@ -56,3 +59,20 @@ def test_model_notices_a_missing_rule(rule):
         for number in range(2000):
             with contextlib.suppress(KnownLimitError):
                 run_schedule(f"1 {number}", Counter())
+
+
+PRINT_TRANSACTIONS = """
+from tests.app.counter.protocol.explore import run_schedules
+from tests.app.counter.protocol.world import World
+World.mutate = staticmethod(lambda request: print(request.SerializeToString()) or request)
+run_schedules("1", 0)
+"""
+
+
+def test_seed_gives_same_history_in_two_processes():
+    command = [sys.executable, "-c", PRINT_TRANSACTIONS]
+
+    first, second = (subprocess.check_output(command, env=os.environ | {"PYTHONHASHSEED": seed}) for seed in "12")
+
+    assert first.count(b"\n") > 1000
+    assert first.splitlines() == second.splitlines()

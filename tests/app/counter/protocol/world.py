@@ -8,6 +8,7 @@ increments were really counted, and compares them with the values that clients r
 
 import json
 import random
+import uuid
 from collections import Counter
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
@@ -166,7 +167,7 @@ class Replica:
     def transact(self, request: TxnRequest) -> Any:
         for name, total in assumed_totals(request).items():
             self._check_seen(name, total, self.largest_seen)
-        return self.world.current_process.make_call("transact", partial(self.world.apply, request))
+        return self.world.current_process.make_call("transact", partial(self.world.apply, request, self))
 
     def read(self, request: RangeRequest) -> Any:
         return self.world.current_process.make_call("read", lambda: self.world.etcd.read(request))
@@ -368,7 +369,7 @@ class World:
     # Mutations replace this function to drop some comparisons.
     mutate: Callable[[TxnRequest], TxnRequest] = staticmethod(lambda request: request)
 
-    def apply(self, request: TxnRequest) -> Any:
+    def apply(self, request: TxnRequest, sender: Replica) -> Any:
         request = self.mutate(request)
         self.event_counts["transaction"] += 1
         before, pairs = self.epoch, self.etcd.pairs
@@ -381,7 +382,7 @@ class World:
             for name, total in assumed_totals(request).items():
                 self._check_total(name, total, pairs.get(keys.total_key(name)))
             if before.restored_view is None and not assumed_totals(request):
-                self._check_write_back(puts, pairs)
+                self._check_write_back(puts, pairs, sender)
             if before.restored_view is not None:
                 self._note_merging(
                     puts, before, [pair for key, pair in pairs.items() if key.startswith(keys.VIEW_PREFIX)]
@@ -409,7 +410,7 @@ class World:
         if total < peak:  # this replica has never seen the larger one
             self._forget_seen(name)
 
-    def _check_write_back(self, puts: dict[bytes, bytes], pairs: Any) -> None:
+    def _check_write_back(self, puts: dict[bytes, bytes], pairs: Any, writer: Replica) -> None:
         """Check the totals that a replica writes without a batch. `pairs` are etcd's keys before the write."""
         for key in (key for key in puts if key.startswith(keys.TOTAL_PREFIX)):
             self.event_counts["write back"] += 1
@@ -417,7 +418,8 @@ class World:
             peak = self.largest_totals[self.epoch.count_epoch, name, pair.create_revision] if pair else 0
             if not (pair and int(pair.value) < int(puts[key]) <= peak):
                 raise ViolationError("a replica writes back a total that the counter's key has never had, or lowers it")
-            if not self.has_lowered_total and any(map(self._was_overlooked, self.histories[-2].receipt_revisions)):
+            own = (each for each in self.histories[-2].receipt_revisions if receipts.address_in(each) == writer.address)
+            if not self.has_lowered_total and any(map(self._was_overlooked, own)):
                 raise KnownLimitError  # the overlooked replica was only hanging, and knows a larger total
 
     def _note_largest_totals(self) -> None:
@@ -830,12 +832,13 @@ class World:
 
 def run_schedule(seed: str, event_counts: Counter) -> None:
     """Run a random schedule of events, and then finish all work. Raises ViolationError or KnownLimitError."""
-    rng = random.Random(seed)
+    rng, id_rng = random.Random(seed), random.Random(f"IDs of {seed}")
     world = World(rng, event_counts)
     rates = RATES | {fault: rate for fault, rate in FAULTS.items() if rng.random() < 0.3}
     rates["follow"] = rng.choice([0.1, 1, 4])
     with (
         patch.object(recovery, "MAX_MERGED_VALUES", MAX_MERGED_VALUES),
+        patch.object(uuid, "uuid4", lambda: uuid.UUID(int=id_rng.getrandbits(128))),
         patch.object(recovery.time, "monotonic", world.clock),
         patch.object(recovery.time, "time", world.unix_time),
         patch.object(epoch_joiner, "follow_in_background", world.follow),
