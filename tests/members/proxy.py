@@ -45,7 +45,11 @@ class Proxy:
         with contextlib.suppress(OSError):
             while True:
                 client, _ = self._listener.accept()
-                member = socket.create_connection((self._member.host, self._member.port))
+                try:
+                    member = socket.create_connection((self._member.host, self._member.port))
+                except ConnectionError:  # the member is down
+                    client.close()
+                    continue
                 threading.Thread(target=self._pass_requests, args=(client, member), daemon=True).start()
                 threading.Thread(target=self._pass_replies, args=(client, member), daemon=True).start()
 

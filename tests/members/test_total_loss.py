@@ -7,17 +7,23 @@ from contextlib import ExitStack, closing
 import pytest
 
 from etcd.member import MemberClient
-from tests.members.load import Load, running_replicas, total_of
+from tests.members.cluster import TIMEOUT, wait_until
+from tests.members.load import Load, increment, running_replicas, total_of
 from tests.members.pausable_replica import pausable_replica
+from tests.members.proxy import Proxy
 
 COUNTERS = ["", "a", "b"]
 
 
+def take_snapshot(cluster, file):
+    with MemberClient(cluster.members[0].endpoint) as member, file.open("wb") as parts:
+        parts.writelines(member.snapshot())
+    return file
+
+
 def lose_data(cluster, folder, epoch, rng, before_loss):
     """Take a snapshot, lose the increments after it, and begin an epoch with the snapshot."""
-    snapshot = folder / f"{epoch}.db"
-    with MemberClient(cluster.members[0].endpoint) as member, snapshot.open("wb") as parts:
-        parts.writelines(member.snapshot())
+    snapshot = take_snapshot(cluster, folder / f"{epoch}.db")
     time.sleep(rng.uniform(0.0, 1.0))
     before_loss()
     for member in cluster.members:
@@ -52,3 +58,26 @@ def test_returned_values_survive_loss_of_etcd_data(start_cluster, tmp_path, seed
     assert len({answer.count_epoch for answer in load.history.answers if answer.value}) == 1
     for counter in COUNTERS:
         load.history.check(0, total_of(cluster.endpoints, counter), counter)
+
+
+@pytest.mark.usefixtures("programs_on_path")
+def test_unseen_replica_causes_duplicate_in_count_epoch(start_cluster, tmp_path):
+    """This is the known limit that docs/internals.md describes under "When etcd loses its data"."""
+    cluster = start_cluster()
+    with (
+        closing(Proxy(cluster.members[0].endpoint)) as proxy,
+        running_replicas([proxy.endpoint], count=1, timeout=TIMEOUT) as [survivor],
+    ):
+        assert increment(survivor.replica).value == 1
+        snapshot = take_snapshot(cluster, tmp_path / "stale.db")
+        proxy.mute()
+        with running_replicas(cluster.endpoints, count=1, timeout=TIMEOUT) as [unseen]:
+            lost = [increment(unseen.replica) for _ in range(5)]
+        cluster.restart_from_snapshot(snapshot, 2)
+        proxy.unmute()
+
+        wait_until(lambda: survivor.replica.epoch_state.epoch.number == 2, "the count is recovered")
+        duplicate = increment(survivor.replica)
+
+    assert [answer.value for answer in lost] == [2, 3, 4, 5, 6]
+    assert (duplicate.value, duplicate.count_epoch) == (2, lost[0].count_epoch)
