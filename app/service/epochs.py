@@ -1,7 +1,14 @@
-"""The value of the etcd key `epoch`. Only this module parses or encodes that value.
+"""The etcd key `epoch`, which tells the replicas whether etcd has been restored, and whether they may count.
 
-A new epoch begins whenever etcd's data are restored. Then nothing is counted until the replicas have merged the values
-that they remember (`counter/protocol/recovery.py`).
+Suppose that a counter is at 12, and etcd loses its data and is restored from a backup that has 10. The restored etcd is
+a new cluster, and gets the next *epoch* number. The key then says that a recovery is in progress, so nothing is counted
+until the replicas have written back the 12 that they remember (`counter/protocol/recovery.py`).
+
+The key also has the *count epoch*, which clients see in `X-Count-Epoch`. That number changes only if the replicas can't
+show that they have recovered every value, so that 11 or 12 might be returned again. To decide that, they need to know
+where the backup ends, and which replicas were counting then. Each of those had an etcd key, its *receipt*.
+
+Only this module parses or encodes the key's value:
 
 | value                      | meaning                                                                               |
 | -------------------------- | ------------------------------------------------------------------------------------- |

@@ -1,4 +1,12 @@
-"""The counters' totals, read with etcdctl in a member's pod, because listing them at a replica may need a token."""
+"""Reads the current value (the total) of each counter in a deployment, such as `{"": 7, "orders": 300}`.
+
+The name "" is the counter without a name. The totals are read with etcdctl in an etcd pod, because the HTTP interface
+may require a token.
+
+Commands also run during outages, so they must tell a counter that is at 0 from one that could not be read. If etcd
+answers and has no `invoices`, that total is 0. If etcd does not answer, it is "unknown". If etcd has something that is
+not a whole number, it is "invalid".
+"""
 
 import base64
 import json

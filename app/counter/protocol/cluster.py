@@ -1,4 +1,8 @@
-"""A client for the etcd cluster of one epoch, which rejects responses from any other cluster."""
+"""An etcd client that accepts responses from only one etcd cluster.
+
+After a restore, a new cluster with older data answers at the same addresses. Its cluster ID is different, which is how
+a replica notices the restore before it uses those data.
+"""
 
 from collections.abc import Iterable
 from typing import TypeVar

@@ -1,8 +1,11 @@
-"""The transaction that counts batches. Each batch comes from one replica, its owner.
+"""The etcd transaction that adds increments to their counters, and that is safe to retry.
 
-An owner has one batch in flight at a time, and builds the next batch only when it knows the outcome of the previous
-one. Each owner has a receipt, which is an etcd key with a lease. If the owner dies or hangs, the lease expires, and its
-batch can no longer be counted. The transaction is:
+A *batch* is a group of increments from one replica, its *owner*. If `orders` is at 10, a batch of three increments
+writes the total 13. It also writes `orders=10` into the owner's *receipt*, which is an etcd key with a lease. For each
+increment with an idempotency key, it stores the value as that key's *result*.
+
+An owner builds its next batch only when it knows the outcome of the previous one. If the owner dies or hangs, the lease
+expires, and its batch can no longer be counted. One transaction can count the batches of several owners:
 
     IF the totals and the owners' receipts still have the expected revisions, and no idempotency key has a result,
     THEN write the new totals, receipts and results.
@@ -14,7 +17,7 @@ once, no matter which replica sends it or how often. The receipt's value holds t
 the owner computes the values of all its increments.
 
 An increment may skip numbers because of its `above`, and leaves the total unchanged if it would exceed its `limit`. The
-committer and the batch's owner both call `apply_increments` with the same totals, so they agree on all values.
+sending replica and the owner both call `apply_increments` with the same totals, so they agree on all values.
 """
 
 from collections.abc import Iterable, Mapping, Sequence, Set

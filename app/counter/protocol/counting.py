@@ -3,7 +3,7 @@
 Each counter is one etcd key, which holds its total. A replica counts all waiting increments as one batch, and an
 increment's value is the total after that increment. Each batch also updates the replica's receipt, an etcd key with a
 lease. As long as the receipt exists, it shows whether a batch was counted. So the replica can safely retry the same
-batch until etcd or the committer returns the outcome.
+batch until it learns the outcome.
 
 `tests/app/counter/protocol/test_counting_model.py` runs this code in many random interleavings.
 """

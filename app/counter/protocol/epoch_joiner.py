@@ -1,4 +1,9 @@
-"""The steps with which a replica joins an epoch: merge the values that it knows, read all totals, and get a receipt."""
+"""The steps that a replica takes before it can count: at its start, after its lease has expired, or after a restore.
+
+If etcd has just been restored, the replica first writes back the values that it remembers (`recovery.py`). If the etcd
+cluster is new to the replica, it reads all counters. Finally, it creates the etcd key that will show whether its writes
+have happened, its receipt (`receipts.py`).
+"""
 
 import uuid
 from collections.abc import Iterable

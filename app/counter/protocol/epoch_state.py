@@ -1,8 +1,11 @@
-"""A replica's knowledge of an epoch: all totals and receipts, and the newest results of idempotency keys.
+"""A replica's in-memory copy of the data in one etcd cluster. After a restore of etcd, the replica builds a new copy.
 
-The state is fed by the watch, and by responses from etcd and other replicas. It lets a replica commit without reading
-first. If etcd loses the count, the replicas recover it from their states, because every value that a client received is
-known to at least one replica.
+The copy has each counter's total, the key that each running replica keeps in etcd (its receipt), and the values of the
+newest idempotency keys (their results).
+
+The copy is fed by the watch, and by responses from etcd and other replicas. It lets a replica commit without reading
+first. If etcd loses the count, the replicas recover it from their copies, because a replica records each value before
+it returns the value to a client.
 """
 
 import threading

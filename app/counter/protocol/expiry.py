@@ -1,4 +1,4 @@
-"""Deletes expired Idempotency-Key results.
+"""Deletes old results. A result is the etcd key that stores the value for one Idempotency-Key.
 
 The results have no leases, because a lease would double the memory that each result takes in a member. Instead, one
 replica continuously scans all results, a slice at a time, and deletes the old ones. The replica derives a result's age

@@ -1,4 +1,4 @@
-"""Keeps a replica's EpochState up to date by reading all totals and receipts, and then watching for changes."""
+"""Keeps a replica's in-memory copy of etcd's data up to date, by reading the data once and then watching them."""
 
 import threading
 import time

@@ -1,4 +1,8 @@
-"""Pending increments, and the inbox that queues them and other replicas' batches until they are counted."""
+"""The queue of work for a replica's counting thread.
+
+It holds the increments that this replica's clients are waiting for, and the groups of increments (batches) that other
+replicas have asked this one to write to etcd.
+"""
 
 import threading
 from collections import deque

@@ -1,6 +1,7 @@
-"""The connections on which replicas send their batches to the committer.
+"""The connections on which replicas forward their increments, so that one etcd transaction counts them all.
 
-The committer is the replica with the oldest receipt. A batch is one line of JSON, and so is its outcome.
+Each replica sends its waiting increments, as one *batch*, to the replica that has been registered in etcd the longest,
+the *committer*. A batch is one line of JSON, and so is its outcome.
 
 Forwarding batches is only an optimization, because any replica may commit any batch. A replica that gets no response
 commits the same batch itself.

@@ -1,8 +1,10 @@
-"""Reads totals and results for clients.
+"""Reads the counters' totals, and the values that are stored for idempotency keys.
 
-Reads need not check for a recovery in progress, because a replica joins a cluster only after its count is complete, and
-the count then stays complete. But each read checks that the replica's receipt still exists. A recovery waits only for
-replicas that had a receipt, so it could lose a total that a replica without a receipt has returned.
+Each read also checks that the replica is still registered in etcd, with its receipt (`receipts.py`). Suppose that an
+unregistered replica returned the total 12, and etcd were then restored with 10. The other replicas would not know that
+they have to wait for this one, and the total could go back to 10 unnoticed.
+
+Reads need not check for a recovery in progress, because a replica can register only once the recovery is over.
 """
 
 from collections.abc import Collection, Mapping, Sequence

@@ -1,7 +1,10 @@
-"""A replica's receipt: the key `w/ADDRESS/POD/NODE/ID`, which each of the replica's batches writes.
+"""A replica's receipt: the etcd key `w/ADDRESS/POD/NODE/ID`, which shows whether its last increments were counted.
 
-Its value holds the totals before the last batch, and how many numbers the replica has issued with this receipt:
-`NAME=TOTAL NAME=TOTAL +=COUNTED`.
+Each transaction that counts the replica's increments also writes this key. For example, the value `orders=10 +=250`
+says that `orders` was at 10 before these increments, so the first one has the value 11 if it adds 1. It also says that
+the replica has issued 250 numbers with this receipt.
+
+The key has a lease, so the receipts are also the list of the replicas that are running.
 """
 
 from collections.abc import Mapping

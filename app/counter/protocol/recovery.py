@@ -1,7 +1,12 @@
-"""Recovers the count after etcd has restarted from older data: each replica merges the values that it knows.
+"""Recovers the count after etcd has been restored from older data, from what the replicas remember.
 
-Totals only grow, so the largest total that any replica knows is the count. Totals are merged before results, so no
-result ever exists without the total that includes its increment. `docs/internals.md` has the rules.
+Suppose that the restored etcd has `orders` at 10, one replica remembers 12, and another one 13. Each replica writes its
+total unless etcd's is larger. Totals only grow, so the largest one, 13, is the count. The values of idempotency keys
+are written after the totals, so that none exists without the total that includes its increment.
+
+Finally, each replica writes its *view*: up to which revision it had followed the lost data, and which replicas were
+running then. If one of those has not taken part, it may have returned 14. Clients then get a new `X-Count-Epoch`, which
+warns them of duplicates. `docs/internals.md` has all rules.
 """
 
 import itertools
