@@ -3,7 +3,7 @@
 from cli import placement
 from cli.deployed import cluster_record
 from cli.deployment import Deployment
-from controller.record import WITHDRAW_COMMAND, ManualRequest, Wish
+from controller.record import WITHDRAW_COMMAND, ManualRequest, RequestKind
 from ha_counter.errors import CommandError
 from tools.confirmation import confirm
 
@@ -23,8 +23,8 @@ def replace(deployment: Deployment, member: int, yes: bool) -> None:
             "with the newest data that they or the backup service have, and data that only this member has are lost.",
             yes,
         )
-        request = cluster_record.write_request(kube, namespace, ManualRequest("", Wish.REPLACE, member=member))
-    elif (request.wish, request.member) != (Wish.REPLACE, member):
+        request = cluster_record.write_request(kube, namespace, ManualRequest("", RequestKind.REPLACE, member=member))
+    elif (request.kind, request.member) != (RequestKind.REPLACE, member):
         advice = deployment.complete_commands(f"wait until it is done, or withdraw it with `{WITHDRAW_COMMAND}`")
         raise CommandError(f"`{cluster_record.command_for(deployment, request)}` is still in progress: {advice}")
     cluster_record.wait_until_healthy(deployment, request)

@@ -12,7 +12,7 @@ from cli.deployed import cluster_record, losses, replicas, totals
 from cli.deployed.backup import backup_client
 from cli.deployed.totals import Totals
 from cli.deployment import Deployment
-from controller.record import ManualRequest, Wish
+from controller.record import ManualRequest, RequestKind
 from ha_counter.errors import CommandError
 from tools import confirmation
 from tools.confirmation import confirm
@@ -57,13 +57,13 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
     cluster_record.member_count(kube, namespace)  # raises CommandError if nothing is deployed
     record = cluster_record.read(kube, namespace)
     open_request, request = record.open_request, record.request
-    if open_request is not None and open_request.wish is Wish.REPLACE:
+    if open_request is not None and open_request.kind is RequestKind.REPLACE:
         raise CommandError(
             f"`{cluster_record.command_for(deployment, open_request)}` is still in progress: rerun it to wait for it"
         )
     if source_count:
         request = cluster_record.write_request(kube, namespace, _confirmed_request(deployment, choice, yes))
-    elif request is None or request.wish is Wish.REPLACE:
+    elif request is None or request.kind is RequestKind.REPLACE:
         raise CommandError(f"no restore is in progress: {_SOURCES}")
     else:
         command = f"`{cluster_record.command_for(deployment, request)}`"
@@ -90,15 +90,15 @@ def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> Man
     if choice.snapshot == LATEST:
         # This must work while the backup service is down, because a member may have the newest data.
         _confirm_latest(deployment, choice, yes)
-        return ManualRequest("", Wish.CONTINUE)
+        return ManualRequest("", RequestKind.CONTINUE)
     snapshot = None if choice.empty else _chosen_snapshot(deployment, choice)
     _warn_about_unknown_totals(deployment)
     is_back = _confirmed_answer(deployment, snapshot, choice, yes) == BACK
     if not is_back and other_history.exists(deployment):
         other_history.confirm_merge(deployment, yes)
     if snapshot is None:
-        return ManualRequest("", Wish.EMPTY, back=is_back)
-    return ManualRequest("", Wish.SNAPSHOT, snapshot["name"], back=is_back)
+        return ManualRequest("", RequestKind.EMPTY, back=is_back)
+    return ManualRequest("", RequestKind.SNAPSHOT, snapshot["name"], back=is_back)
 
 
 def _warn_about_unknown_totals(deployment: Deployment) -> None:

@@ -22,7 +22,7 @@ from controller.decision import (
     unreadable_history_message,
 )
 from controller.facts import Facts, MemberFacts
-from controller.record import ManualRequest, Record, Wish
+from controller.record import ManualRequest, Record, RequestKind
 from member.messages import ASIDE_DATA, OWN_DATA, UNKNOWN_REVISION, Begin, DataVersion, Order, SetAside, Start
 from service.epochs import revision_bump
 
@@ -56,8 +56,8 @@ class _Situation:
         return self.record.open_request
 
     @property
-    def wish(self) -> Wish:
-        return self.request.wish if self.request is not None else Wish.CONTINUE
+    def request_kind(self) -> RequestKind:
+        return self.request.kind if self.request is not None else RequestKind.CONTINUE
 
     @property
     def is_reset_requested(self) -> bool:
@@ -140,9 +140,9 @@ def has_source(request: ManualRequest, facts: Facts) -> bool:
     """Return whether all the data that a request needs is available: a snapshot, a member's data, or the bucket."""
     if must_merge(request, facts.bucket) and not facts.bucket.is_readable:
         return False
-    if request.wish is Wish.SNAPSHOT:
+    if request.kind is RequestKind.SNAPSHOT:
         return facts.backup is not None and request.snapshot in facts.backup.snapshots
-    if request.wish is Wish.MEMBER:
+    if request.kind is RequestKind.MEMBER:
         source = facts.members.get(request.member)
         return source is not None and any(data and data.revision != 0 for data in (source.data, source.aside))
     return True
@@ -180,7 +180,7 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
         return Decision(Rule.RESTORE, _other_history_message(situation), record, is_urgent=True)
     if not situation.is_quorum_lost:
         return _start_members(situation)
-    if situation.wish not in (Wish.EMPTY, Wish.SNAPSHOT):
+    if situation.request_kind not in (RequestKind.EMPTY, RequestKind.SNAPSHOT):
         # A member reads the revision of its data only while it waits for an order, so a running member must restart
         # first.
         with_unknown_revision = [
@@ -200,7 +200,7 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
             message = f"the next epoch waits for {pod_names(recently_answered)}, whose data may be newer"
             return Decision(Rule.RESTORE, message, record)
     candidates = {member for member, member_facts in members.items() if member_facts.has_volume}
-    if situation.request is not None and situation.wish is Wish.MEMBER:
+    if situation.request is not None and situation.request_kind is RequestKind.MEMBER:
         candidates &= {situation.request.member}
     if not candidates:
         return _wait_for_manual_request(situation, "no member that could begin the epoch has a pod")
@@ -258,7 +258,7 @@ def _start_members(situation: _Situation) -> Decision:
         sentences.append(no_answer_message(not_answering, situation.facts.expected_back))
     if situation.without_data:
         sentences.append(f"no data of the current epoch on {pod_names(situation.without_data)}")
-    rule = Rule.ON_PURPOSE if situation.is_reset_requested else Rule.COME_BACK
+    rule = Rule.MANUAL_REQUEST if situation.is_reset_requested else Rule.COME_BACK
     return Decision(rule, "; ".join(sentences), situation.record, orders, (), tuple(actions))
 
 
@@ -285,14 +285,14 @@ def _newest_data(member_facts: MemberFacts) -> _EpochSource:
 def _choose_source(situation: _Situation, own_data: _EpochSource) -> _EpochSource:
     """Return the data from which the epoch begins. `own_data` is the newest data on the seed's own volume."""
     backup = situation.facts.backup
-    if situation.request is not None and situation.wish is Wish.SNAPSHOT:
+    if situation.request is not None and situation.request_kind is RequestKind.SNAPSHOT:
         name = situation.request.snapshot
         return (
             _EpochSource(backup.snapshots[name], name)
             if backup is not None and name in backup.snapshots
             else _EpochSource()
         )
-    if situation.wish is Wish.CONTINUE and backup is not None and backup.journal_end is not None:
+    if situation.request_kind is RequestKind.CONTINUE and backup is not None and backup.journal_end is not None:
         if (
             situation.is_merge
             and own_data.name
@@ -302,14 +302,14 @@ def _choose_source(situation: _Situation, own_data: _EpochSource) -> _EpochSourc
             # history is merged anyway.
             return own_data
         return max(own_data, _EpochSource(backup.journal_end, backup.newest_snapshot), key=lambda source: source.data)
-    return _EpochSource() if situation.wish is Wish.EMPTY else own_data
+    return _EpochSource() if situation.request_kind is RequestKind.EMPTY else own_data
 
 
 def _blocking_reason(situation: _Situation, source: _EpochSource) -> str:
     """Return why no epoch may begin with this source yet, or "" if one may."""
     backup = situation.facts.backup
-    if situation.request is not None and situation.wish is not Wish.CONTINUE:
-        has_data = source.name or situation.wish is Wish.EMPTY
+    if situation.request is not None and situation.request_kind is not RequestKind.CONTINUE:
+        has_data = source.name or situation.request_kind is RequestKind.EMPTY
         return "" if has_data else missing_source_message(situation.request, situation.facts.bucket)
     if situation.request is None and situation.has_restored_volumes and situation.not_answering:
         # Wait without a timeout, because restoring one volume may take minutes longer than restoring another.

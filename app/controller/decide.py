@@ -12,7 +12,7 @@ from controller.bootstrap import bootstrap, has_source, members_on_restored_volu
 from controller.decision import Decision, DeleteClaim, DeletePod, Rule, Scale, pod_names
 from controller.facts import Facts, KubernetesFacts, MemberFacts
 from controller.reconcile import reconcile
-from controller.record import DONE, HOLDING, Record, RequestProgress, Wish
+from controller.record import DONE, HOLDING, Record, RequestKind, RequestProgress
 from member.messages import Join, SetAside, Start
 from service import versions
 
@@ -105,7 +105,7 @@ def _decide(record: Record, facts: Facts, token: str) -> Decision:
         record = replace(
             record, progress=RequestProgress(request.id, HOLDING, record.epoch, claim.uid if claim else "")
         )
-    if request is not None and request.wish is Wish.REPLACE:
+    if request is not None and request.kind is RequestKind.REPLACE:
         return _replace_member(record, facts, request.member)
     restored = members_on_restored_volumes(record, facts)
     if with_copies := {member: member_facts for member, member_facts in restored.items() if member_facts.data}:
@@ -149,9 +149,12 @@ def _replace_member(record: Record, facts: Facts, member: int) -> Decision:
     pod_uid, claim = facts.kubernetes.pod_uids.get(member, ""), facts.kubernetes.claims.get(member)
     if claim is None or claim.uid != record.progress.claim_uid:
         new_record = replace(record, progress=replace(record.progress, state=DONE))
-        return Decision(Rule.ON_PURPOSE, f"replacing etcd-{member}: its old volume is deleted", new_record)
+        return Decision(Rule.MANUAL_REQUEST, f"replacing etcd-{member}: its old volume is deleted", new_record)
     message = f"deleting the volume and the pod of etcd-{member}, whose node is permanently lost"
     actions = (DeletePod(member, pod_uid, grace_seconds=0),) if pod_uid else ()
     return Decision(
-        Rule.ON_PURPOSE, message, record, actions=actions if claim.is_terminating else (DeleteClaim(member, claim.uid),)
+        Rule.MANUAL_REQUEST,
+        message,
+        record,
+        actions=actions if claim.is_terminating else (DeleteClaim(member, claim.uid),),
     )

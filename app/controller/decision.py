@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from controller.facts import BucketFacts
-from controller.record import WITHDRAW_COMMAND, ManualRequest, Record, Wish
+from controller.record import WITHDRAW_COMMAND, ManualRequest, Record, RequestKind
 from member.messages import Order
 
 
@@ -77,7 +77,7 @@ class Rule(StrEnum):
     REPLACE_MEMBERS = "replace_members"  # etcd has a quorum, and members are being started, added or removed
     COME_BACK = "come_back"  # etcd has no quorum, but may regain it
     RESTORE = "restore"  # the quorum is permanently lost, so the next epoch begins
-    ON_PURPOSE = "on_purpose"  # a manual request is being carried out
+    MANUAL_REQUEST = "on_purpose"  # a manual request is being carried out
 
 
 @dataclass(frozen=True)
@@ -131,7 +131,7 @@ def missing_source_message(request: ManualRequest, bucket: BucketFacts) -> str:
     """Return the message for an operator who has requested a restore from data that is unavailable."""
     if must_merge(request, bucket) and not bucket.is_readable:
         return f"the restore waits, because {unreadable_history_message(bucket)}"
-    if request.wish is Wish.MEMBER:
+    if request.kind is RequestKind.MEMBER:
         return (
             f"can't restore from etcd-{request.member}: it does not answer, or has no data. Withdraw the request with "
             f"`{WITHDRAW_COMMAND}`"

@@ -16,7 +16,7 @@ class RecordError(Exception):
     """The record can't be parsed. The message says which key is invalid, and why."""
 
 
-class Wish(StrEnum):
+class RequestKind(StrEnum):
     CONTINUE = "continue"  # a new epoch from the newest data
     SNAPSHOT = "snapshot"  # a new epoch from the snapshot that the request names
     MEMBER = "member"  # a new epoch from the data of the member that the request names
@@ -27,7 +27,7 @@ class Wish(StrEnum):
 @dataclass(frozen=True)
 class ManualRequest:
     id: str  # unique among all requests
-    wish: Wish
+    kind: RequestKind
     snapshot: str = ""  # the snapshot's name, for SNAPSHOT
     member: int = -1  # for MEMBER and REPLACE
     # Whether to roll the count back to the restored data. Otherwise, replicas add the increments that they remember.
@@ -93,7 +93,12 @@ def encode_record(record: Record, writer: str) -> dict[str, str]:
         "since": json.dumps([record.progress.requested_in_epoch, record.progress.claim_uid]),
         "controller": writer,
     }
-    return data | ({"request": json.dumps(asdict(record.request))} if record.request is not None else {})
+    return data | ({"request": encode_request(record.request)} if record.request is not None else {})
+
+
+def encode_request(request: ManualRequest) -> str:
+    """Return a request as JSON, in which its kind has the key `wish`."""
+    return json.dumps({"wish" if name == "kind" else name: value for name, value in asdict(request).items()})
 
 
 def parse_record(data: Mapping[str, str]) -> Record:
@@ -143,14 +148,15 @@ def _parse_format_1(data: Mapping[str, str]) -> dict[str, Any]:
 
 def _parse_request(content: dict[str, Any]) -> ManualRequest:
     """Parse a request. Operators may write requests by hand, so missing keys get default values."""
-    wish = Wish(content["wish"])
-    request = ManualRequest(**{"back": wish in (Wish.SNAPSHOT, Wish.EMPTY), **content, "wish": wish})
+    kind = RequestKind(content["wish"])
+    fields = {name: value for name, value in content.items() if name != "wish"}
+    request = ManualRequest(kind=kind, **{"back": kind in (RequestKind.SNAPSHOT, RequestKind.EMPTY), **fields})
     if not (isinstance(request.id, str) and request.id):
         raise ValueError(f"its id is {request.id!r}, but must be a non-empty string that no earlier request used")
     if not isinstance(request.back, bool):
         raise ValueError(f"back is {request.back!r}, but must be true or false")
-    if not isinstance(request.snapshot, str) or (wish is Wish.SNAPSHOT and not request.snapshot):
+    if not isinstance(request.snapshot, str) or (kind is RequestKind.SNAPSHOT and not request.snapshot):
         raise ValueError("it names no snapshot")
-    if wish in (Wish.MEMBER, Wish.REPLACE) and not (type(request.member) is int and request.member >= 0):
+    if kind in (RequestKind.MEMBER, RequestKind.REPLACE) and not (type(request.member) is int and request.member >= 0):
         raise ValueError("it names no member")
     return request

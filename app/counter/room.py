@@ -11,7 +11,7 @@ import time
 _log = logging.getLogger(__name__)
 
 # The reserve is a quarter of the capacity, but at least as many bytes as a fast client adds before the replicas notice
-# that the capacity is used up. `database_room` in infra/ha_counter/resources/etcd.py leaves space for the reserve.
+# that the capacity is used up. `database_capacity` in infra/ha_counter/resources/etcd.py leaves space for the reserve.
 _RESERVE_SHARE = 0.25
 _MIN_RESERVE = 8 * 1024**2
 

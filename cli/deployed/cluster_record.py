@@ -7,11 +7,11 @@ import json
 import secrets
 import time
 from collections.abc import Callable
-from dataclasses import asdict, replace
+from dataclasses import replace
 from typing import Any
 
 from cli.deployment import Deployment
-from controller.record import ManualRequest, Record, RecordError, Wish, parse_record
+from controller.record import ManualRequest, Record, RecordError, RequestKind, encode_request, parse_record
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Object, describe
 from ha_counter.kube.objects import members_config, record_object, stateful_set
@@ -58,18 +58,18 @@ def _read_data(kube: Kube, config_map: Object) -> dict[str, str]:
 def command_for(deployment: Deployment, request: ManualRequest) -> str:
     """Return the command that submits this manual request."""
     return {
-        Wish.CONTINUE: deployment.command("restore", "latest"),
-        Wish.SNAPSHOT: deployment.command("restore", request.snapshot),
-        Wish.EMPTY: deployment.command("restore", "--empty"),
-        Wish.REPLACE: deployment.command("replace-member", str(request.member)),
-        Wish.MEMBER: f"a restore from the data of etcd-{request.member}",
-    }[request.wish]
+        RequestKind.CONTINUE: deployment.command("restore", "latest"),
+        RequestKind.SNAPSHOT: deployment.command("restore", request.snapshot),
+        RequestKind.EMPTY: deployment.command("restore", "--empty"),
+        RequestKind.REPLACE: deployment.command("replace-member", str(request.member)),
+        RequestKind.MEMBER: f"a restore from the data of etcd-{request.member}",
+    }[request.kind]
 
 
 def write_request(kube: Kube, namespace: str, request: ManualRequest) -> ManualRequest:
     """Write a manual request to the record, replacing any previous request. Return the request with its new ID."""
     request = replace(request, id=secrets.token_hex(8))
-    kube.patch(record_object(namespace), {"data": {"request": json.dumps(asdict(request))}}, _FIELD_MANAGER)
+    kube.patch(record_object(namespace), {"data": {"request": encode_request(request)}}, _FIELD_MANAGER)
     return request
 
 

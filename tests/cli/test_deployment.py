@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from cli.deployment import find_deployment
-from controller.record import ManualRequest, Wish
+from controller.record import ManualRequest, RequestKind
 from ha_counter.errors import CommandError
 from ha_counter.kube import kubeconfig
 from ha_counter.kube.objects import PART_OF, members_config, stateful_set
@@ -24,7 +24,7 @@ def add_deployment(kube, namespace):
 
 def test_only_deployment_is_found_and_named(run, kube, capsys):
     assert run("replace-member", "etcd-1", "--yes") == 0
-    assert kube.manual_requests == [ManualRequest("", Wish.REPLACE, member=1)]
+    assert kube.manual_requests == [ManualRequest("", RequestKind.REPLACE, member=1)]
     assert capsys.readouterr().err.startswith(f"in namespace {NAMESPACE} of context prod\n")
 
 

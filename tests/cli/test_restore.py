@@ -9,7 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from backup.problems import SnapshotError
-from controller.record import ManualRequest, Record, Wish
+from controller.record import ManualRequest, Record, RequestKind
 from ha_counter.kube.objects import named, selector_of
 from tests.cli.deployed import fake_backup
 from tests.cli.deployed.fake_backup import CONTENT, NAMED
@@ -22,10 +22,10 @@ FLAGS = "--context prod --namespace ha-counter"
 @pytest.mark.parametrize(
     ("words", "request_"),
     [
-        (["latest"], ManualRequest("", Wish.CONTINUE)),
-        (["snapshot-1"], ManualRequest("", Wish.SNAPSHOT, "snapshot-1", back=True)),
-        (["snapshot-1", "--count=continue"], ManualRequest("", Wish.SNAPSHOT, "snapshot-1")),
-        (["--empty"], ManualRequest("", Wish.EMPTY, back=True)),
+        (["latest"], ManualRequest("", RequestKind.CONTINUE)),
+        (["snapshot-1"], ManualRequest("", RequestKind.SNAPSHOT, "snapshot-1", back=True)),
+        (["snapshot-1", "--count=continue"], ManualRequest("", RequestKind.SNAPSHOT, "snapshot-1")),
+        (["--empty"], ManualRequest("", RequestKind.EMPTY, back=True)),
     ],
 )
 @pytest.mark.usefixtures("backup")
@@ -169,11 +169,11 @@ def test_unreadable_snapshot_totals_are_shown_as_unknown(run, backup, monkeypatc
 def test_restore_asks_whether_to_roll_back(run, kube, monkeypatch):
     answer_questions(monkeypatch, "continue")
     assert run("restore", "--empty") == 0
-    assert kube.manual_requests == [ManualRequest("", Wish.EMPTY)], "this works without backup"
+    assert kube.manual_requests == [ManualRequest("", RequestKind.EMPTY)], "this works without backup"
 
 
 def test_interrupted_restore_can_be_awaited_again(run, kube, capsys, monkeypatch):
-    kube.record = Record(1, voters=frozenset(range(3)), request=ManualRequest("a", Wish.EMPTY))
+    kube.record = Record(1, voters=frozenset(range(3)), request=ManualRequest("a", RequestKind.EMPTY))
     sleep = Mock(side_effect=KeyboardInterrupt)
     monkeypatch.setattr("cli.deployed.cluster_record.time", SimpleNamespace(monotonic=lambda: 0.0, sleep=sleep))
     with pytest.raises(
@@ -195,13 +195,13 @@ def test_member_is_replaced(run, capsys, monkeypatch):
     kube = FakeDeployment(size=5)  # the deployed size applies, not the 3 members in the stack config
     monkeypatch.setattr("cli.deployment.Kube", lambda *_: kube)
     assert run("replace-member", "4", "--yes") == 0
-    assert kube.manual_requests == [ManualRequest("", Wish.REPLACE, member=4)]
+    assert kube.manual_requests == [ManualRequest("", RequestKind.REPLACE, member=4)]
     assert run("replace-member", "5", "--yes") == 1
     assert "there is no member 5; there are 0 to 4" in capsys.readouterr().err
     monkeypatch.setattr(sys, "stdin", io.StringIO())
     assert run("replace-member", "1") == 1
     assert "This replaces etcd-1 in namespace ha-counter of context prod" in capsys.readouterr().err
-    kube.record = Record(1, request=ManualRequest("a", Wish.EMPTY))
+    kube.record = Record(1, request=ManualRequest("a", RequestKind.EMPTY))
     assert run("replace-member", "1", "--yes") == 1
     assert re.search(f"`ha-counter restore --empty {FLAGS}` is still .* `kubectl .* {FLAGS}`", capsys.readouterr().err)
     assert len(kube.manual_requests) == 1
@@ -212,4 +212,7 @@ def test_restore_reads_standard_input(run, kube, backup, monkeypatch):
     backup.upload = lambda parts: uploads.append(b"".join(parts)) or fake_backup.snapshot("uploaded", 1)
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(CONTENT)))
     assert run("restore", "--file", "-", "--yes") == 0
-    assert (uploads, kube.manual_requests) == ([CONTENT], [ManualRequest("", Wish.SNAPSHOT, "uploaded", back=True)])
+    assert (uploads, kube.manual_requests) == (
+        [CONTENT],
+        [ManualRequest("", RequestKind.SNAPSHOT, "uploaded", back=True)],
+    )

@@ -19,8 +19,8 @@ from requests.utils import get_environ_proxies
 from urllib3.contrib.socks import SOCKSProxyManager
 
 from ha_counter.errors import CommandError
+from ha_counter.kube.credential_plugin import CredentialPlugin
 from ha_counter.kube.kubeconfig import Context, Fields
-from ha_counter.kube.login_plugin import LoginPlugin
 
 # Timeouts, in seconds. They detect dead connections, for example after this machine has slept. The response timeout
 # allows for admission webhooks, which may take ten seconds.
@@ -46,7 +46,7 @@ class Connection:
         # kubectl sends no credentials without TLS.
         self._user = context.user if self.server.startswith("https:") else {}
         needs_plugin = "exec" in self._user and not self._user.keys() & _CREDENTIAL_FIELDS
-        self._plugin = LoginPlugin(self._user["exec"], context.cluster) if needs_plugin else None
+        self._plugin = CredentialPlugin(self._user["exec"], context.cluster) if needs_plugin else None
         self._server_name = context.cluster.get("tls-server-name")
         try:
             self._proxy = urlsplit(context.cluster.get("proxy-url") or _proxy_from_environment(self.server))

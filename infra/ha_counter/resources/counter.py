@@ -9,7 +9,7 @@ from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
 
 from ha_counter.names import PORTS, Workload
 from ha_counter.resources.endpoints import Endpoints
-from ha_counter.resources.etcd import EtcdCluster, database_room
+from ha_counter.resources.etcd import EtcdCluster, database_capacity
 from ha_counter.resources.pods import env_from_pod, http_probe, pod_template
 from ha_counter.resources.shared import SharedArgs, labels
 from ha_counter.resources.spread import spread_replicas
@@ -96,7 +96,7 @@ def _pods(shared: SharedArgs, endpoints: Endpoints) -> core.PodTemplateSpecArgs:
             "ETCD_ENDPOINTS": endpoints.env_source,
             "CONTROLLER_STATUS_URL": f"http://{Workload.CONTROLLER}:8082",
             "BACKUP_STATUS_URL": f"http://{Workload.BACKUP}:8082" if "backup" in shared.images else "",
-            "DATABASE_ROOM": str(database_room(shared.settings)),
+            "DATABASE_ROOM": str(database_capacity(shared.settings)),
             "KEY_RETENTION": str(shared.settings["key_retention"]),
             "LOG_LEVEL": shared.settings["counter_log_level"],
             **(access if clients else {}),

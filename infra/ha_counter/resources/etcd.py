@@ -157,7 +157,7 @@ def quota(settings: Settings) -> int:
     return int(min(parse_quantity(settings["etcd_storage"]) / 4, parse_quantity("8Gi")))
 
 
-def database_room(settings: Settings) -> int:
+def database_capacity(settings: Settings) -> int:
     """Return the database's capacity in bytes. Above it, increments with a new idempotency key or for a new counter are
     rejected.
 

@@ -19,7 +19,7 @@ from backup.offsite.bucket import OffsiteError, Reason, StoredSnapshot
 from backup.snapshots import Snapshots
 from controller.decide import decide
 from controller.facts import BackupFacts, BucketFacts, Claim, Facts, KubernetesFacts, MemberFacts
-from controller.record import ManualRequest, Record, RequestProgress, Wish
+from controller.record import ManualRequest, Record, RequestKind, RequestProgress
 from etcd.errors import EtcdError
 from member.messages import ASIDE_DATA, DataVersion
 
@@ -139,8 +139,8 @@ class Deployment:
         self.count()
         self.run_backup()
 
-    def begin_epoch(self, wish=None, snapshot="", *, is_interrupted=False):
-        """Lose the quorum, and start the next epoch if the controller allows it. `wish` adds a manual request.
+    def begin_epoch(self, kind=None, snapshot="", *, is_interrupted=False):
+        """Lose the quorum, and start the next epoch if the controller allows it. `kind` adds a manual request.
 
         With `is_interrupted`, the controller records the new epoch, but the member keeps its previous data.
         """
@@ -148,7 +148,7 @@ class Deployment:
         for _ in range(2):  # an empty volume is filled only after the controller's first request
             self.run_backup()
             self._offsite.note_record(self._record.cluster_id, self._record.epoch)
-        record = replace(self._record, request=wish and ManualRequest("id", wish, snapshot), progress=RequestProgress())
+        record = replace(self._record, request=kind and ManualRequest("id", kind, snapshot), progress=RequestProgress())
         decision = decide(record, self._facts(), str(next(_UNIQUE_NUMBERS)))
         if order := decision.orders.get(0):
             self._record = decision.record
@@ -165,7 +165,7 @@ class Deployment:
         upload = replace(exported, cluster=0, version=DataVersion(0, exported.version.revision))
         name = self._snapshots.add(Path("/dev/null"), "upload", _describe(upload)).name
         self._contents[name] = upload
-        self.begin_epoch(Wish.SNAPSHOT, name)
+        self.begin_epoch(RequestKind.SNAPSHOT, name)
 
     def interrupt_epoch(self):
         self.begin_epoch(is_interrupted=True)

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from controller.record import Wish
+from controller.record import RequestKind
 from tests.app.backup.simulated_deployments import Deployment, InMemoryBucket
 
 SEEDS = range(300)
@@ -85,8 +85,8 @@ def assert_merge_keeps_both_histories(deployment, bucket, interruptions=0):
     both = bucket.newest.increments | (deployment.data.increments if deployment.data else set())
     deployment.restart_backup()  # with `offsiteFormerOwner`
     for _ in range(interruptions):
-        deployment.begin_epoch(Wish.CONTINUE, is_interrupted=True)
-    deployment.begin_epoch(Wish.CONTINUE)
+        deployment.begin_epoch(RequestKind.CONTINUE, is_interrupted=True)
+    deployment.begin_epoch(RequestKind.CONTINUE)
     deployment.run_backup()
     assert not deployment.status["has_other_history"]
     assert bucket.newest.increments >= both
@@ -142,7 +142,7 @@ def test_restore_without_bucket_is_reported(tmp_path, source, meanwhile, afterwa
     deployment.lose_member()
     deployment.replace_volume()
     if source == "empty":
-        deployment.begin_epoch(Wish.EMPTY)
+        deployment.begin_epoch(RequestKind.EMPTY)
     else:
         deployment.restore_file(exported)
     for event in meanwhile:
@@ -159,7 +159,7 @@ def test_empty_epoch_with_snapshots_is_not_reported(tmp_path):
     bucket = InMemoryBucket()
     deployment = deploy(tmp_path, bucket)
 
-    deployment.begin_epoch(Wish.EMPTY)
+    deployment.begin_epoch(RequestKind.EMPTY)
     deployment.run_backup()
 
     assert bucket.newest.increments == set()
@@ -173,7 +173,7 @@ def test_stale_member_gives_up_unreachable_bucket(tmp_path):
     deployment.count_and_upload()
     bucket.is_reachable, deployment.data = False, stale
     deployment.replace_volume()
-    deployment.begin_epoch(Wish.CONTINUE)
+    deployment.begin_epoch(RequestKind.CONTINUE)
 
     bucket.is_reachable = True
     deployment.run_backup()

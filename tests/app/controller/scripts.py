@@ -4,7 +4,7 @@ import random
 from collections import Counter
 from contextlib import closing
 
-from controller.record import Wish
+from controller.record import RequestKind
 from tests.app.controller.controller_process import patched_rules
 from tests.app.controller.simulation import EVENTS, World, restore_copies
 
@@ -35,7 +35,7 @@ def late_membership_change(world, late, other):
     _run_until(late, lambda: world.version == 1)
     _run_until(other, lambda: len(world.clusters[0].voters()) == 4)
     decision = late.decision
-    world.request_epoch(Wish.CONTINUE)
+    world.request_epoch(RequestKind.CONTINUE)
     world.members[0].is_reachable = world.members[4].is_reachable = False
     _run_until(late, lambda: late.decision is not decision)
 

@@ -19,7 +19,7 @@ from controller.facts import BackupFacts, BucketFacts, Claim, KubernetesFacts, L
 from controller.maintenance import Maintenance
 from controller.members import MemberAnswers
 from controller.observation import Observer
-from controller.record import ManualRequest, Record, Wish
+from controller.record import ManualRequest, Record, RequestKind
 from controller.rollout import GRACE_SECONDS
 from etcd.status import Status
 from member.messages import (
@@ -649,10 +649,10 @@ class World:
         else:
             EVENTS[event](self, self.rng.choice(self.members))
 
-    def request_epoch(self, wish, *, back=False):
-        """Write a manual request for a new epoch, or withdraw the request if `wish` is None."""
-        names = {"snapshot": SNAPSHOT} if wish is Wish.SNAPSHOT else {}
-        request = ManualRequest(str(next(self.numbers)), wish, back=back, **names) if wish else None
+    def request_epoch(self, kind, *, back=False):
+        """Write a manual request for a new epoch, or withdraw the request if `kind` is None."""
+        names = {"snapshot": SNAPSHOT} if kind is RequestKind.SNAPSHOT else {}
+        request = ManualRequest(str(next(self.numbers)), kind, back=back, **names) if kind else None
         self.write(replace(self.record, request=request))
 
     def is_settled(self):
@@ -683,7 +683,7 @@ class World:
             return "data are damaged"
         if any(cluster.alarms == {0} for cluster, _, _ in self.quorums()):
             return "no majority shows whose data are wrong"
-        if self.record.open_request and self.record.open_request.wish is Wish.SNAPSHOT:
+        if self.record.open_request and self.record.open_request.kind is RequestKind.SNAPSHOT:
             return "the requested snapshot is lost"
         if not self.record.voters:
             return "there is no record"
@@ -821,11 +821,11 @@ def _empty_record(world, _):
 
 
 def _restore(world, _):
-    world.request_epoch(world.rng.choice([Wish.CONTINUE, Wish.SNAPSHOT, Wish.EMPTY, None]))
+    world.request_epoch(world.rng.choice([RequestKind.CONTINUE, RequestKind.SNAPSHOT, RequestKind.EMPTY, None]))
 
 
 def _go_back(world, _):
-    world.request_epoch(world.rng.choice([Wish.SNAPSHOT, Wish.EMPTY]), back=True)
+    world.request_epoch(world.rng.choice([RequestKind.SNAPSHOT, RequestKind.EMPTY]), back=True)
 
 
 EVENTS = {
@@ -997,7 +997,7 @@ def _diverge_history(world, rng):
     _run_some(world, rng, rates | {fault: rng.choice([0, 0.5]) for fault in faults}, 200)
     world.bucket.is_readable = True
     if world.bucket.has_other_history:
-        world.request_epoch(Wish.CONTINUE)
+        world.request_epoch(RequestKind.CONTINUE)
 
 
 def _recover(world, event_counts):
@@ -1019,11 +1019,11 @@ def _recover(world, event_counts):
             if not (reason := world.manual_restore_reason()):
                 raise ViolationError("the cluster does not recover without help")
             event_counts["restored because " + reason] += 1
-            world.request_epoch(Wish.CONTINUE)
+            world.request_epoch(RequestKind.CONTINUE)
         elif help_step == "an empty restore":
             if not world.has_unreadable_volume():
                 break
-            world.request_epoch(Wish.EMPTY)
+            world.request_epoch(RequestKind.EMPTY)
         for steps in range(400):
             world.controllers[0].switch()
             if steps % 5 == 4:

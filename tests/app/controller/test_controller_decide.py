@@ -21,7 +21,7 @@ from controller.facts import (
     QuorumFacts,
     Rollout,
 )
-from controller.record import ManualRequest, Record, RequestProgress, Wish
+from controller.record import ManualRequest, Record, RequestKind, RequestProgress
 from controller.rollout import GRACE_SECONDS
 from etcd.status import Status
 from member.messages import ASIDE_DATA, OWN_DATA, Begin, DataVersion, Join, SetAside, Start
@@ -226,7 +226,7 @@ def test_members_without_successors_stop_at_once():
 
 
 def test_members_restarted_by_restore_stop_at_once():
-    all_members, record = frozenset({0, 1, 2}), record_with(Wish.SNAPSHOT, snapshot="old")
+    all_members, record = frozenset({0, 1, 2}), record_with(RequestKind.SNAPSHOT, snapshot="old")
     assert decide_on(RUNNING, record, quorum=QUORUM, asking_to_stop=all_members).allowed_to_stop == all_members
 
 
@@ -336,7 +336,9 @@ def test_empty_epoch_waits_for_the_bucket():
     assert (decision.has_effects, decision.is_urgent) == (False, True)
     assert "the bucket may have a count: the keys are refused. " in decision.message
     assert "Only if you accept losing the bucket's count, run `ha-counter restore --empty" in decision.message
-    assert decide_on(without_data, record_with(Wish.EMPTY), backup=backup).orders == {0: Begin(5, "token", "", 0, 0)}
+    assert decide_on(without_data, record_with(RequestKind.EMPTY), backup=backup).orders == {
+        0: Begin(5, "token", "", 0, 0)
+    }
 
 
 EMPTY_MEMBERS = {member: waiting(member) for member in range(3)}
@@ -407,7 +409,7 @@ def test_only_a_later_history_blocks_member_starts(bucket, starts):
 
 def test_merge_with_unreadable_bucket_stops_no_member():
     backup = replace(BACKUP, bucket=replace(OTHER_HISTORY, is_readable=False, problem="it is away."))
-    decision = decide_on(RUNNING, record_with(Wish.CONTINUE), quorum=QUORUM, backup=backup)
+    decision = decide_on(RUNNING, record_with(RequestKind.CONTINUE), quorum=QUORUM, backup=backup)
     assert not decision.has_effects
     assert decision.message == "the restore waits, because the bucket's history can't be read: it is away"
 
@@ -415,7 +417,7 @@ def test_merge_with_unreadable_bucket_stops_no_member():
 def test_merge_ignores_downloaded_copy_of_other_history():
     members = {member: waiting(member, None, DataVersion(4, 96)) for member in range(3)}
     backup = BackupFacts({"other": DataVersion(5, 9)}, "other", DataVersion(5, 9), is_empty=False, bucket=OTHER_HISTORY)
-    [order] = decide_on(members, record_with(Wish.CONTINUE), backup=backup).orders.values()
+    [order] = decide_on(members, record_with(RequestKind.CONTINUE), backup=backup).orders.values()
     assert (order.epoch, order.source, order.merge) == (6, ASIDE_DATA, True)
 
 
@@ -443,7 +445,7 @@ def test_epoch_from_restored_volumes_waits_for_all_members():
     decision = decide_on(members, kubernetes=RESTORED)
     assert (decision.has_effects, decision.is_urgent) == (False, True)
     assert "etcd-2 may have newer data" in decision.message
-    assert decide_on(members, record_with(Wish.CONTINUE), kubernetes=RESTORED).orders[1].epoch == 6
+    assert decide_on(members, record_with(RequestKind.CONTINUE), kubernetes=RESTORED).orders[1].epoch == 6
 
 
 def test_single_restored_volume_only_replaces_its_member():
@@ -460,12 +462,12 @@ def test_record_of_earlier_release_gets_the_present_claims():
 # Manual requests.
 
 
-def record_with(wish, **fields):
-    return replace(RECORD, request=ManualRequest("id", wish, **fields))
+def record_with(kind, **fields):
+    return replace(RECORD, request=ManualRequest("id", kind, **fields))
 
 
 def test_restore_resets_members_and_lasts_until_epoch_answers():
-    requested = record_with(Wish.SNAPSHOT, snapshot="old", back=True)
+    requested = record_with(RequestKind.SNAPSHOT, snapshot="old", back=True)
     decision = decide_on(RUNNING, requested, quorum=QUORUM)
     assert decision.actions == tuple(DeletePod(member, pod) for member, pod in UIDS.items())
     assert decision.record.progress == RequestProgress("id", "holding", 4)
@@ -480,7 +482,7 @@ def test_restore_resets_members_and_lasts_until_epoch_answers():
 
 
 def test_missing_snapshot_does_not_stop_a_running_cluster():
-    decision = decide_on(RUNNING, record_with(Wish.SNAPSHOT, snapshot="other"), quorum=QUORUM)
+    decision = decide_on(RUNNING, record_with(RequestKind.SNAPSHOT, snapshot="other"), quorum=QUORUM)
     assert not decision.has_effects
     assert "can't restore other: the backup service does not answer, or has no such snapshot" in decision.message
 
@@ -492,36 +494,38 @@ def test_missing_snapshot_does_not_stop_a_running_cluster():
     ids=["no answer", "no volume", "no data", "damaged data"],
 )
 def test_restore_from_lost_member_keeps_quorum(quorum, source):
-    decision = decide_on({0: RUNNING[0], 2: RUNNING[2], **source}, record_with(Wish.MEMBER, member=1), quorum=quorum)
+    decision = decide_on(
+        {0: RUNNING[0], 2: RUNNING[2], **source}, record_with(RequestKind.MEMBER, member=1), quorum=quorum
+    )
     assert (decision.actions, SetAside() in decision.orders.values()) == ((), False)
     assert "can't restore from etcd-1" in decision.message
 
 
 def test_missing_snapshot_resets_nobody_during_an_election():
-    assert not decide_on(RUNNING, record_with(Wish.SNAPSHOT, snapshot="other")).has_effects
+    assert not decide_on(RUNNING, record_with(RequestKind.SNAPSHOT, snapshot="other")).has_effects
 
 
 def test_restore_from_healthy_member_restarts_all():
-    decision = decide_on(RUNNING, record_with(Wish.MEMBER, member=1), quorum=QUORUM)
+    decision = decide_on(RUNNING, record_with(RequestKind.MEMBER, member=1), quorum=QUORUM)
     assert decision.restarted == {0, 1, 2}
 
 
 def test_uploaded_snapshot_counts_as_oldest_data():
     without_data = {member: waiting(member) for member in range(3)}
-    decision = decide_on(without_data, record_with(Wish.SNAPSHOT, snapshot="upload"))
+    decision = decide_on(without_data, record_with(RequestKind.SNAPSHOT, snapshot="upload"))
     assert decision.orders == {0: Begin(5, "token", "upload", 0, 10 * REVISION_BUMP)}
 
 
 def test_restore_from_one_member_or_from_nothing():
     with_data_aside = {member: waiting(member, None, DataVersion(4, 90 + member)) for member in range(3)}
-    decision = decide_on(with_data_aside, record_with(Wish.MEMBER, member=1))
+    decision = decide_on(with_data_aside, record_with(RequestKind.MEMBER, member=1))
     assert decision.orders == {1: Begin(5, "token", ASIDE_DATA, 4, REVISION_BUMP)}
-    decision = decide_on(with_data_aside, record_with(Wish.EMPTY, back=True), backup=None)
+    decision = decide_on(with_data_aside, record_with(RequestKind.EMPTY, back=True), backup=None)
     assert decision.orders == {2: Begin(5, "token", "", 0, 0, back=True)}
 
 
 def test_replaced_member_loses_claim_first_then_pod():
-    record = decide_on(RUNNING, record_with(Wish.REPLACE, member=1), quorum=QUORUM).record
+    record = decide_on(RUNNING, record_with(RequestKind.REPLACE, member=1), quorum=QUORUM).record
     assert decide_on(RUNNING, record, quorum=QUORUM).actions == (DeleteClaim(1, "claim-1"),)
     terminating = replace(KUBERNETES, claims=KUBERNETES.claims | {1: Claim("claim-1", is_terminating=True)})
     decision = decide_on(RUNNING, record, kubernetes=terminating, quorum=QUORUM)

@@ -8,8 +8,8 @@ from controller.record import (
     ManualRequest,
     Record,
     RecordError,
+    RequestKind,
     RequestProgress,
-    Wish,
     encode_record,
     parse_record,
 )
@@ -20,7 +20,7 @@ RECORD = Record(
     frozenset({0, 2}),
     "pod-1",
     3,
-    ManualRequest("a", Wish.SNAPSHOT, "snapshot-1", back=True),
+    ManualRequest("a", RequestKind.SNAPSHOT, "snapshot-1", back=True),
     RequestProgress("a", HOLDING, 3),
     (3, 6),
     {0: "claim-0", 2: "claim-2"},
@@ -53,7 +53,7 @@ def test_record_of_earlier_release_has_no_claims():
 
 def test_handwritten_request_gets_default_values():
     record = parse_record({"request": '{"id": "a", "wish": "empty"}'})
-    assert record == Record(request=ManualRequest("a", Wish.EMPTY, back=True))
+    assert record == Record(request=ManualRequest("a", RequestKind.EMPTY, back=True))
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from urllib.request import Request
 
 from aetcd.rpc import TxnRequest
 
-from controller.record import Wish
+from controller.record import RequestKind
 from etcd import keys
 from etcd.client import EtcdClient
 from etcd.operations import delete
@@ -85,9 +85,9 @@ def _assert_members_wait(deployment, advice=_MERGE_ADVICE):
     assert not any(map(is_running, range(3)))
 
 
-def _restore(deployment, wish=Wish.CONTINUE, **arguments):
+def _restore(deployment, kind=RequestKind.CONTINUE, **arguments):
     """Do what `ha-counter restore` does. By default, that is `restore latest`."""
-    make_manual_request(deployment, wish, **arguments)
+    make_manual_request(deployment, kind, **arguments)
     wait_until(lambda: deployment.kubernetes.record.open_request is None, "the restore is done", timeout=2 * TIMEOUT)
 
 
@@ -168,7 +168,7 @@ def fail_back_from_other_stack(deployment, rng):
         shutil.rmtree(deployment.folder / "snapshots")
         _deploy_again(deployment)
         _assert_members_wait(deployment, "offsiteFormerOwner ha-counter/new")
-        make_manual_request(deployment, Wish.CONTINUE)
+        make_manual_request(deployment, RequestKind.CONTINUE)
         _assert_members_wait(deployment, "the restore waits")
         deployment.restart_backup(OFFSITE_FORMER_OWNER="ha-counter/new")
         wait_until(lambda: deployment.kubernetes.record.open_request is None, "the restore is done")
@@ -206,7 +206,7 @@ def fail_back_to_snapshot(deployment, rng):
         garage.run("bucket", "deny", "--write", BUCKET, "--key", garage.access_key_id)
         _deploy_again(deployment)
         _assert_members_wait(deployment)
-        _restore(deployment, Wish.SNAPSHOT, snapshot=snapshot, back=True)
+        _restore(deployment, RequestKind.SNAPSHOT, snapshot=snapshot, back=True)
         wait_until(lambda: "keys are refused" in (deployment.bucket().get("problem") or ""), "backup tries to upload")
         _stop_all(deployment)
         _deploy_again(deployment)
@@ -311,7 +311,7 @@ def _lost_without_bucket(deployment, garage):
 def empty_without_bucket(deployment, rng):
     """The operator runs `restore --empty` while the bucket is unreachable."""
     with _with_bucket(deployment) as garage, _lost_without_bucket(deployment, garage):
-        _restore(deployment, Wish.EMPTY, back=False)
+        _restore(deployment, RequestKind.EMPTY, back=False)
 
 
 def file_without_bucket(deployment, rng):
@@ -322,7 +322,7 @@ def file_without_bucket(deployment, rng):
         content = call(f"{BACKUP_URL}/files/{export['name']}", TIMEOUT)
         with _lost_without_bucket(deployment, garage):
             upload = json.loads(response_body(Request(f"{BACKUP_URL}/files", content, method="PUT"), TIMEOUT))
-            _restore(deployment, Wish.SNAPSHOT, snapshot=upload["name"], back=False)
+            _restore(deployment, RequestKind.SNAPSHOT, snapshot=upload["name"], back=False)
 
 
 def stored_bucket(deployment, rng):

@@ -20,7 +20,7 @@ from aetcd import rpc
 from chaos.damage import lower_total
 from chaos.history import longest_gap
 from controller.facts import PREVIOUS_ETCD
-from controller.record import Record, Wish
+from controller.record import Record, RequestKind
 from etcd.errors import EtcdUnavailableError
 from etcd.member import MemberClient
 from member.data_dir import database_in
@@ -207,7 +207,7 @@ def lost_node(deployment, rng):
         deployment.kubernetes.lose_node(first)
         time.sleep(5)
         started_at = time.monotonic()
-        make_manual_request(deployment, Wish.REPLACE, member=first)
+        make_manual_request(deployment, RequestKind.REPLACE, member=first)
         print(f"node of etcd-{first}: replaced {wait_until_healthy(deployment):.1f} s after that was asked for")
         assert clients.count_failures(started_at) == 0
         wait_until_saved(deployment, clients)
@@ -215,7 +215,7 @@ def lost_node(deployment, rng):
         deployment.kubernetes.lose_node(second)
         lose_volumes(deployment, third)
         time.sleep(5)
-        make_manual_request(deployment, Wish.REPLACE, member=second)
+        make_manual_request(deployment, RequestKind.REPLACE, member=second)
         wait_until_restored(deployment, clients, "one volume, and a node that a manual request calls lost")
         wait_until_healthy(deployment)
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from aetcd import rpc
 
-from controller.record import ManualRequest, Record, Wish
+from controller.record import ManualRequest, Record, RequestKind
 from etcd import keys
 from etcd.channel import call
 from etcd.endpoints import Endpoint
@@ -168,11 +168,11 @@ def data_epoch_of(deployment: Deployment, number: int) -> int | None:
     return data_epoch(pod.data_dir) if pod is not None else None
 
 
-def make_manual_request(deployment: Deployment, wish: Wish, **arguments: object) -> None:
+def make_manual_request(deployment: Deployment, kind: RequestKind, **arguments: object) -> None:
     """Write a manual request into the record, as `make restore` and `make replace-member` do."""
     kubernetes = deployment.kubernetes
     with kubernetes.lock:
-        request = ManualRequest(f"request-{time.monotonic()}", wish, **arguments)
+        request = ManualRequest(f"request-{time.monotonic()}", kind, **arguments)
         kubernetes.record, kubernetes.version = replace(kubernetes.record, request=request), kubernetes.version + 1
 
 

@@ -17,7 +17,7 @@ from ha_counter.kube.kubeconfig import Fields
 _CONFIG_EXTENSION = "client.authentication.k8s.io/exec"
 
 
-class LoginPlugin:
+class CredentialPlugin:
     """A credential plugin, whose credentials are cached until they expire. It is thread-safe."""
 
     def __init__(self, config: Fields, cluster: Fields) -> None:

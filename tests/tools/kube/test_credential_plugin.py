@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from ha_counter.kube.login_plugin import LoginPlugin
+from ha_counter.kube.credential_plugin import CredentialPlugin
 
 # A plugin that prompts for a code, and returns it as the token. Without a terminal, the token is "none".
 PROMPTING_PLUGIN = """
@@ -20,8 +20,8 @@ printf '{"status": {"token": "%s"}}' "${code:-none}"
 # A program that prints the token, and then any standard input that the plugin has not consumed.
 COMMAND = f"""
 import sys
-from ha_counter.kube.login_plugin import LoginPlugin
-print(LoginPlugin({{"command": "sh", "args": ["-c", {PROMPTING_PLUGIN!r}]}}, {{}}).credentials()["token"])
+from ha_counter.kube.credential_plugin import CredentialPlugin
+print(CredentialPlugin({{"command": "sh", "args": ["-c", {PROMPTING_PLUGIN!r}]}}, {{}}).credentials()["token"])
 print("" if sys.stdin.isatty() else sys.stdin.read(), end="")
 """
 
@@ -47,6 +47,6 @@ def test_plugin_leaves_piped_input_alone():
 @pytest.mark.parametrize(("expiry", "runs"), [("2000-01-01T00:00:00Z", 2), ("2999-01-01T00:00:00.123456789Z", 1)])
 def test_token_is_renewed_only_after_expiry(expiry, runs):
     answer = json.dumps({"status": {"token": "%s", "expirationTimestamp": expiry}})
-    plugin = LoginPlugin({"command": "sh", "args": ["-c", f"printf '{answer}' $$"]}, {})
+    plugin = CredentialPlugin({"command": "sh", "args": ["-c", f"printf '{answer}' $$"]}, {})
 
     assert len({plugin.credentials()["token"] for _ in range(2)}) == runs
