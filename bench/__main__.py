@@ -4,9 +4,9 @@ The reference is the counter in the cluster, with an Idempotency-Key for each re
 
 - a baseline: a Go program next to its own etcd. It commits all waiting increments with one put, and has none of the
   safeguards that make the count exact
-- the counter without keys, with 1,000 counters, and as `make run` starts it, without pods and TLS
+- the counter without keys, also as `make run` starts it, without pods and TLS
 - a lock for each request, the usual recipe for counting in etcd
-- PostgreSQL and Redis, each behind the same Falcon app
+- PostgreSQL and Redis, each behind the same Falcon app, with an event loop and an async driver
 
 Then each database is killed under load, and the values that clients received are checked. Next, connections, replicas,
 members, counters and keys grow, one after the other. Finally, without the cluster, it measures the costs of tokens, of
@@ -67,7 +67,6 @@ TARGETS = (
     BASELINE,
     STANDALONE,
     COUNTER,
-    Target("1,000 counters, without keys", path="/increment/orders-NUMBER"),
     Target("PostgreSQL", 30182, database="postgres"),
     Target("Redis", 30183, database="redis"),
     LOCK,
@@ -98,11 +97,7 @@ def _run(rounds: int, seconds: int, file: Path) -> None:
         baselines.deploy(system)
         with baselines.standalone_counter(STANDALONE.port):
             pairs = measure_pairs(system, rounds, seconds)
-        killed = {
-            target: _kill_database(system, target)
-            for target in TARGETS
-            if target.database and "NUMBER" not in target.path
-        }
+        killed = {target: _kill_database(system, target) for target in (REFERENCE, *TARGETS) if target.database}
         print("\n".join(table(pairs, killed)))
         speedup = Ratio([reference / lock for lock, reference in pairs[LOCK, 50]])
         print(f"With keys and 50 connections, the counter is {speedup} times as fast as a lock.", flush=True)
@@ -114,8 +109,9 @@ def _run(rounds: int, seconds: int, file: Path) -> None:
     print(f"With a bucket, the counter is {measure_offsite(seconds)} times as fast as without.")
     speed, errors = measure_old_keys(seconds)
     print(f"Beside old keys, a client counts {speed} times as fast as beside new ones, with {errors} errors.")
-    if not killed[COUNTER].startswith("exact"):
-        raise CommandError(f"the counter miscounted: {killed[COUNTER]}")
+    for target in (REFERENCE, COUNTER):
+        if not killed[target].startswith("exact"):
+            raise CommandError(f"{target.name}, miscounted: {killed[target]}")
 
 
 def measure_pairs(system: System, rounds: int, seconds: int) -> Pairs:
@@ -150,10 +146,13 @@ def _kill_database(system: System, target: Target) -> str:
     Return whether the count is exact, and the longest time without a value.
     """
     target_system = system.in_namespace("bench", target.port) if target.port else system
+    system.wait_until_healthy()  # the previous target may have lost a member
     pod: Pod = target_system.pods(target.database)[0] if target.port else leader(system)
     fetch = target.path.replace("increment", "fetch")
     before = target_system.fetch_total(fetch)
-    with incrementing(target_system, clients=20, path=target.path, timeout=REQUEST_TIMEOUT) as answers:
+    clients = 20
+    keyed = clients if target.keyed else 0
+    with incrementing(target_system, clients, keyed=keyed, path=target.path, timeout=REQUEST_TIMEOUT) as answers:
         wait_for("increments", lambda: len(answered(answers)) > 100)
         processes.kill(target_system, pod)
         enough = len(answered(answers)) + 100
@@ -175,7 +174,7 @@ def table(pairs: Pairs, killed: dict[Target, str]) -> list[str]:
         return f"| {' | '.join(cells)} |"
 
     head = ["connections", *map(str, CONNECTIONS), "after `kill -9`"]
-    rows = [[REFERENCE.name, *map(reference_cell, CONNECTIONS), ""]]
+    rows = [[REFERENCE.name, *map(reference_cell, CONNECTIONS), killed[REFERENCE]]]
     for target in TARGETS:
         rows.append([target.name, *(str(_speed(pairs[target, each])) for each in CONNECTIONS), killed.get(target, "")])
     return [row(head), row(["---"] * len(head)), *map(row, rows)]

@@ -4,7 +4,7 @@ FROM ${ETCD_IMAGE} AS etcd
 FROM ${PYTHON_IMAGE}
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends postgresql redis-server \
-        python3-falcon python3-waitress python3-psycopg python3-psycopg-pool python3-redis
+        python3-falcon python3-uvicorn python3-uvloop python3-httptools python3-asyncpg python3-redis python3-hiredis
 COPY --from=etcd /usr/local/bin/etcd /usr/local/bin/
 COPY . /programs
 USER postgres

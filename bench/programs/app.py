@@ -1,49 +1,50 @@
-"""The usual way to count: a Falcon app that counts in a database, `postgres` or `redis`."""
+"""The usual way to count: an async Falcon app that counts in a database, `postgres` or `redis`."""
 
 import sys
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
-import falcon
-import waitress
+import falcon.asgi
+import uvicorn  # type: ignore[import-not-found]
+import uvloop  # type: ignore[import-not-found]
 
-THREADS = 30
-
-ReadValue = Callable[[], int]
+ReadValue = Callable[[], Awaitable[int | bytes | None]]
 
 
-def postgres() -> tuple[ReadValue, ReadValue]:
-    from psycopg_pool import ConnectionPool  # type: ignore[import-not-found]
+async def postgres() -> tuple[ReadValue, ReadValue]:
+    import asyncpg  # type: ignore[import-not-found]
 
-    pool = ConnectionPool("host=postgres user=postgres connect_timeout=2", max_size=THREADS)
-    pool.wait(timeout=300)  # no replica is ready before it can count
+    async def keep_session(_connection: object) -> None:
+        """By default, the pool resets each connection after use, which costs a second round trip."""
 
-    def run_statement(statement: str) -> int:
-        with pool.connection() as connection:
-            return int(connection.execute(statement).fetchone()[0])
-
+    # The pool connects on demand, because the database may start after this app.
+    pool = await asyncpg.create_pool(host="postgres", user="postgres", timeout=2, min_size=0, reset=keep_session)
     return (
-        lambda: run_statement("UPDATE counter SET value = value + 1 RETURNING value"),
-        lambda: run_statement("SELECT value FROM counter"),
+        lambda: pool.fetchval("UPDATE counter SET value = value + 1 RETURNING value"),
+        lambda: pool.fetchval("SELECT value FROM counter"),
     )
 
 
-def redis() -> tuple[ReadValue, ReadValue]:
-    from redis import Redis  # type: ignore[import-not-found]
+async def redis() -> tuple[ReadValue, ReadValue]:
+    from redis.asyncio import Redis  # type: ignore[import-not-found]
 
-    server = Redis("redis")
-    return lambda: server.incr("counter"), lambda: int(server.get("counter") or 0)
+    server = Redis(host="redis")
+    return lambda: server.incr("counter"), lambda: server.get("counter")
 
 
 class ValueResource:
     def __init__(self, read_value: ReadValue) -> None:
         self._read_value = read_value
 
-    def on_get(self, _request: falcon.Request, response: falcon.Response) -> None:
-        response.media = {"value": self._read_value()}
+    async def on_get(self, _request: falcon.asgi.Request, response: falcon.asgi.Response) -> None:
+        response.media = {"value": int(await self._read_value() or 0)}
 
 
-increment, fetch = {"postgres": postgres, "redis": redis}[sys.argv[1]]()
-app = falcon.App()
-app.add_route("/increment", ValueResource(increment))
-app.add_route("/fetch", ValueResource(fetch))
-waitress.serve(app, port=8080, threads=THREADS)
+async def main() -> None:
+    increment, fetch = await {"postgres": postgres, "redis": redis}[sys.argv[1]]()
+    app = falcon.asgi.App()
+    app.add_route("/increment", ValueResource(increment))
+    app.add_route("/fetch", ValueResource(fetch))
+    await uvicorn.Server(uvicorn.Config(app, host="0.0.0.0", port=8080, http="httptools", access_log=False)).serve()
+
+
+uvloop.run(main())

@@ -11,10 +11,13 @@ def test_each_rate_is_compared_with_adjacent_run(monkeypatch):
     monkeypatch.setattr(bench, "run_load", lambda *_, **__: Load(next(rates), 1, 2))
 
     pairs = bench.measure_pairs(Mock(addresses=["127.0.0.1"]), rounds=3, seconds=1)
-    header, _, reference, *others = bench.table(pairs, {bench.COUNTER: "exact, after 1.8 s"})
+    header, _, reference, *others = bench.table(
+        pairs, {bench.REFERENCE: "exact, after 1.2 s", bench.COUNTER: "exact, after 1.8 s"}
+    )
 
     assert header == "| connections | 1 | 3 | 50 | 200 | after `kill -9` |"
     assert "/s (" in reference
+    assert reference.endswith("| exact, after 1.2 s |")
     assert {cell for line in others for cell in line.split(" | ")[1:5]} == {
         "0.99 (0.99 to 0.99)",
         "1.01 (1.01 to 1.01)",
