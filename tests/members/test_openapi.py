@@ -10,6 +10,8 @@ TIMEOUT = 600.0
 # Generate no unknown parameters, because the counter ignores them. Accept 412 (the total has reached its limit) and 422
 # (the idempotency key was used with another `by`) for valid requests, because a schema can't express these conditions.
 CONFIG = """
+hooks = "hooks"
+
 [generation]
 allow-extra-parameters = false
 
@@ -17,10 +19,21 @@ allow-extra-parameters = false
 positive_data_acceptance.expected-statuses = ["2xx", 409, 412, 422, 429, "5xx"]
 """
 
+# Generate no idempotency keys like `<key>`, which the document rules out only in words.
+HOOKS = """
+import schemathesis
+from counter.http.idempotency_key import _is_placeholder
+
+@schemathesis.hook
+def filter_headers(context, headers):
+    return not _is_placeholder(str((headers or {}).get("Idempotency-Key", "")).strip('"'))
+"""
+
 
 def test_responses_match_openapi_description(start_cluster, tmp_path):
     cluster = start_cluster()
     (tmp_path / "schemathesis.toml").write_text(CONFIG)
+    (tmp_path / "hooks.py").write_text(HOOKS)
     with replica_process(cluster) as url:
         command = ["schemathesis.cli", "run", f"{url}/openapi.json", "--checks=all", "--max-examples=10", "--seed=1"]
         result = subprocess.run(
