@@ -60,7 +60,9 @@ class Team:
         return self.counter.kubectl("--as=team", *arguments)
 
     def bucket_problem(self):
-        return self.counter.get_json("/status")["backup"]["offsite"]["problem"]
+        # The field is null whenever the backup service takes more than half a second to answer.
+        bucket = wait_for("the bucket's status", lambda: self.counter.get_json("/status")["backup"]["offsite"])
+        return bucket["problem"] or ""
 
 
 @pytest.fixture
