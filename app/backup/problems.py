@@ -41,7 +41,7 @@ class Problems:
         return self._reasons.get(work)
 
     def begin(self, work: str, error: Exception) -> None:
-        reason = files.explain(error) or type(error).__name__
+        reason = files.explain_error(error) or type(error).__name__
         if work not in self._reasons:
             self._metrics.failures.labels(work).inc()
             _log.warning("operation failed (%s), retrying: %s", _TITLES.get(work, work), reason)

@@ -126,7 +126,7 @@ class Backup:
         except FAILURES as error:
             self._metrics.snapshots.labels(reason, "failed").inc()
             self._problems.begin("snapshot", error)
-            raise SnapshotError(files.explain(error)) from error
+            raise SnapshotError(files.explain_error(error)) from error
         self._metrics.snapshots.labels(reason, "saved").inc()
         self._metrics.proofs.labels("proven").inc()
         self._problems.end("snapshot")

@@ -28,7 +28,7 @@ def main() -> int:
         print(error, file=sys.stderr)
         return 2
     except OSError as error:
-        print(f"etcd can't be started: {files.explain(error)}", file=sys.stderr)
+        print(f"etcd can't be started: {files.explain_error(error)}", file=sys.stderr)
         return 1
 
 

@@ -78,7 +78,7 @@ def sha256(path: Path) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
-def explain(error: Exception) -> str:
+def explain_error(error: Exception) -> str:
     """Return an error's message. If a volume's permissions are the cause, add what to change."""
     if not (isinstance(error, PermissionError) and error.filename):
         return str(error)

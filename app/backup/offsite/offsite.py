@@ -156,7 +156,7 @@ class Offsite:
             except OffsiteError as error:
                 self._problems.begin(kind, error)
             except FAILURES as error:
-                self._problems.begin(kind, OffsiteError(Reason.LOCAL, files.explain(error)))
+                self._problems.begin(kind, OffsiteError(Reason.LOCAL, files.explain_error(error)))
             stopping.wait(INTERVAL)
 
     # The thread for snapshots
