@@ -20,7 +20,7 @@ from backup.offsite.offsite import Offsite
 from backup.overview import Overview
 from backup.problems import FAILURES, Problems, SnapshotError, UnknownSnapshotError
 from backup.settings import Settings
-from backup.snapshots import Snapshot, Snapshots
+from backup.snapshots import MIN_FREE_SHARE, Snapshot, Snapshots
 from backup.volume_check import report_hanging_volume
 from member.journal import encode
 from member.standalone_etcd import DataOperationError
@@ -302,7 +302,10 @@ class Backup:
             self._snapshots.reload()
             for name in self._snapshots.remove_old():
                 self._metrics.early_deletions.inc()
-                _log.warning("retention is shortened, because the snapshot volume is over 75%% full: deleted %s", name)
+                limit = f"{1 - MIN_FREE_SHARE:.0%}"
+                _log.warning(
+                    "retention is shortened, because the snapshot volume is over %s full: deleted %s", limit, name
+                )
         cluster = self._journal.cluster
         if cluster and (revisions := self._snapshots.revisions_of(cluster)):
             self._metrics.log_bytes.set(self._journal.remove_old(cluster, revisions[-_SNAPSHOTS_WITH_JOURNAL:][0]))
