@@ -11,14 +11,14 @@ from backup.metrics import Metrics
 from backup.problems import FAILURES, Problems
 from etcd.client import EtcdClient
 from etcd.endpoints import Endpoint
-from etcd.errors import CompactedError
+from etcd.errors import CompactedError, EtcdUnavailableError
 from etcd.member import MemberClient
 from etcd.watch import Watch
 
 # Seconds between checks that the journal is up to date.
 _CATCH_UP_INTERVAL = 0.5
 
-# Seconds to wait after a failure.
+# Seconds to wait after a failure. There is no backoff if a member is unavailable, because the others keep counting.
 _BACKOFF = 1.0
 
 # Seconds that the watched member may lag behind the quorum before the follower switches to another member.
@@ -79,7 +79,7 @@ class Follower:
             self._watch.close()  # a partitioned member sends neither changes nor an error
 
     def _run_repeatedly(self, work: Callable[[], None], interval: float) -> None:
-        while not self._stopping.wait(_BACKOFF if self._problems.of("log") else interval):
+        while not self._stopping.wait(interval):
             try:
                 work()
             except FAILURES as error:
@@ -87,6 +87,8 @@ class Follower:
                     self._journal.cluster = 0  # etcd has compacted the next revision, so a new journal must begin
                 if not self._stopping.is_set():
                     self._problems.begin("log", error)
+                if not isinstance(error, EtcdUnavailableError):
+                    self._stopping.wait(_BACKOFF)
 
     def _follow_member(self) -> None:
         """Watch one member and write its changes to the journal. Each call watches the next member in turn."""

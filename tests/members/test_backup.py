@@ -129,6 +129,18 @@ def test_paused_members_cause_no_gap_in_journal(writer, start_backup):
     assert len(backup.overview()["snapshots"]) == 1, "the journal had no gap that needed a new snapshot"
 
 
+def test_journal_switches_members_without_backoff(writer, start_backup, monkeypatch):
+    backup = start_backup(writer.cluster.endpoints)
+    wait_until_saved(backup, writer)
+    monkeypatch.setattr("backup.follower._BACKOFF", 3600)
+    for member in writer.cluster.members:
+        member.kill()
+        writer.wait_for_progress()
+        wait_until_saved(backup, writer)
+        member.start()
+        writer.cluster.wait_until_healthy()
+
+
 def test_failed_volume_is_used_again_after_repair(writer, start_backup, tmp_path):
     backup = start_backup(writer.cluster.endpoints)
     wait_until_saved(backup, writer)
