@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import signal
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -12,7 +13,6 @@ from chaos import processes
 from chaos.cluster_loss import MAX_LOST, lose_cluster
 from chaos.damage import lower_total
 from chaos.system import Pod, System
-from ha_counter.errors import CommandError
 from local.layout import Node
 from tools.commands import run
 from tools.waiting import TIMEOUT, wait_for
@@ -144,10 +144,8 @@ def lose_volumes(system: System, members: list[Pod], others: Sequence[Pod] = ())
     """
     names, previous_volumes = [pod["metadata"]["name"] for pod in members], _volumes(system)
     system.kubectl("delete", "pvc", *(f"data-{name}" for name in names), "--wait=false")
-    system.kubectl("delete", "pod", *names, "--grace-period=0", "--force", "--wait=false")
-    for pod in (*members, *others):
-        with contextlib.suppress(CommandError):  # the pod's processes have already exited
-            processes.kill(system, pod)
+    with processes.stopped(system, *members, *others, then=signal.SIGKILL):  # frozen, so that they can't handle SIGTERM
+        system.kubectl("delete", "pod", *names, "--grace-period=0", "--force", "--wait=false")
     wait_for("new volumes", lambda: len(_volumes(system) - previous_volumes) == len(names))
 
 
