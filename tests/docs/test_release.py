@@ -15,6 +15,7 @@ RELEASE = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["versi
     [
         ("app/counter/__init__.py", r'^__version__ = "(.*?)"'),
         ("Dockerfile", r"^ARG RELEASE=(.*)$"),
+        ("docs/upgrading.md", r"upgrades directly to (\S+)\. "),
         ("CHANGELOG.md", r"^## (\d\S*)"),  # the newest release, below "Unreleased"
     ],
 )
