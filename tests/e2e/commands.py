@@ -116,7 +116,7 @@ def counting(system, title, *, may_fail=False):
     assert may_fail or not failures, failures
 
 
-PREVIOUS_RELEASE = "2a983578"  # 1.3.0
+PREVIOUS_RELEASE = "02eed6ca"  # 1.4.0
 
 
 CONNECT = """
