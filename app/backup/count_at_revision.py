@@ -12,9 +12,6 @@ from etcd.member import MemberClient
 from etcd.operations import prefix_request
 from service.epochs import FIRST_EPOCH
 
-# The number of totals to read per request. Each request must finish within a second, however many counters exist.
-TOTALS_PER_PAGE = 5000
-
 # A counter's name and its total, which is None if it is invalid.
 NamedTotal = tuple[str, int | None]
 
@@ -67,10 +64,5 @@ def read_count(etcd: MemberClient, revision: int = 0) -> CountAtRevision:
 
 def read_totals(etcd: MemberClient, revision: int) -> Iterator[NamedTotal]:
     """Yield all counters at a revision, sorted by name. Raises EtcdError."""
-    request = prefix_request(keys.TOTAL_PREFIX, revision)
-    request.limit = TOTALS_PER_PAGE
-    while (
-        pairs := etcd.transact(TxnRequest(success=[RequestOp(request_range=request)])).responses[0].response_range.kvs
-    ):
-        yield from ((keys.counter_name(pair.key), keys.parse_total(pair.value)) for pair in pairs)
-        request.key = pairs[-1].key + b"\0"
+    for part in etcd.scan(prefix_request(keys.TOTAL_PREFIX, revision)):
+        yield from ((keys.counter_name(pair.key), keys.parse_total(pair.value)) for pair in part.kvs)

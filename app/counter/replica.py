@@ -81,7 +81,7 @@ class Replica:
             self._epoch_joiner, self._inbox, self._send_to_committer, self._wait_before_retry, metrics
         )
         self.is_etcd_full = False
-        self.room = Room(settings.max_database_bytes)
+        self.room = Room(settings.max_database_bytes, settings.max_counters)
         # Sorted by time, because all increments have the same timeout.
         self._deadlines: deque[tuple[float, PendingIncrement]] = deque()
         # Coalesce each kind of read separately, so that a read of one total never waits for a page of a thousand.
@@ -151,7 +151,7 @@ class Replica:
             increment.settle_retry(outcome_from_result(result, by, total))
             return increment
         self._deadlines.append((time.monotonic() + self._timeout, increment))
-        if not increment.may_need_room or self.room.admits(client):
+        if not increment.may_need_room or self.room.admits(client, is_new_counter=not total):
             self._inbox.add(increment)
         elif result_key is not None:
             self._key_lookups.submit(result_key).add_done_callback(partial(self._add_if_retry, increment))
@@ -267,7 +267,7 @@ class Replica:
     def _check_database_size(self) -> None:
         status = self._etcd.status()
         self.is_etcd_full = bool(status.no_space)
-        self.room.update(status.sizes.in_use)
+        self.room.update(status.sizes.in_use, len(self.epoch_state.totals))
 
     def _attempt(self, description: str, function: Callable[..., object], *arguments: object) -> bool:
         """Call a function, and return whether it succeeded. If not, the caller tries again later.

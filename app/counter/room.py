@@ -3,6 +3,8 @@
 All members hold the same data, so they would run out of memory at the same moment. Therefore replicas refuse new keys
 and counters when the capacity is used up. One buggy client can use it up, but must not block the other clients. So
 there is a reserve on top of the capacity, which only slow clients may use.
+
+Each replica keeps all totals in its memory, too, so the number of counters has a limit of its own.
 """
 
 import logging
@@ -11,7 +13,7 @@ import time
 _log = logging.getLogger(__name__)
 
 # The reserve is a quarter of the capacity, but at least as many bytes as a fast client adds before the replicas notice
-# that the capacity is used up. `database_capacity` in infra/ha_counter/resources/etcd.py leaves space for the reserve.
+# that the capacity is used up. `database_capacity` in infra/ha_counter/config/sizing.py leaves space for the reserve.
 _RESERVE_SHARE = 0.25
 _MIN_RESERVE = 8 * 1024**2
 
@@ -20,49 +22,59 @@ _SLOW_RATE = 1.0
 _SLOW_BURST = 600
 
 
+class _Limit:
+    """A limit with its reserve, and the fraction of the limit that is in use."""
+
+    def __init__(self, what: str, unit: str, size: int, min_reserve: int = 0) -> None:
+        """`what` names what is refused above the limit, and `unit` what `size` counts."""
+        self._what, self._unit, self._size = what, unit, size
+        self._size_with_reserve = size + max(size * _RESERVE_SHARE, min_reserve)
+        self.has_reserve = True
+        self.used_share = 0.0
+
+    def update(self, used: int) -> None:
+        was_exceeded = self.used_share > 1
+        self.used_share, self.has_reserve = used / self._size, used <= self._size_with_reserve
+        if self.used_share > 1 and not was_exceeded:
+            advice = "See docs/alerts.md#roomfillsup for how to free capacity"
+            message = "new %s are refused: etcd has %d %s, which exceeds the capacity of %d. %s"
+            _log.warning(message, self._what, used, self._unit, self._size, advice)
+        elif was_exceeded and self.used_share <= 1:
+            _log.warning("new %s are accepted again: etcd has %d %s", self._what, used, self._unit)
+
+
 class Room:
     """Decides which clients may add an idempotency key or a counter.
 
     One thread calls `update`, and another thread calls `admits`.
-
-    Attributes:
-        used_share: The fraction of the capacity in use. It is 0 before the first update, and above 1 while the reserve
-            is in use.
     """
 
-    def __init__(self, size: int) -> None:
+    def __init__(self, size: int, max_counters: int) -> None:
         """`size` is the capacity, in bytes of a member's database."""
-        self._size = size
-        self._has_reserve = True
+        self._database = _Limit("keys and counters", "bytes of data", size, _MIN_RESERVE)
+        self._counters = _Limit("counters", "counters", max_counters)
         # For each client, a leaky bucket: its level, and the time at which it had that level.
         self._buckets: dict[str, tuple[float, float]] = {}
-        self.used_share = 0.0
 
     @property
-    def is_full(self) -> bool:
-        return self.used_share > 1
+    def used_share(self) -> float:
+        """The fraction in use of the tighter limit. It is 0 before the first update, and above 1 in the reserve."""
+        return max(self._database.used_share, self._counters.used_share)
 
-    def update(self, in_use: int) -> None:
-        """Record how many bytes of the database are in use."""
-        was_full = self.is_full
-        self._has_reserve = in_use <= self._size + max(self._size * _RESERVE_SHARE, _MIN_RESERVE)
-        self.used_share = in_use / self._size
-        if self.is_full and not was_full:
-            _log.warning(
-                "new keys and counters are refused: etcd's database uses %d bytes, which exceeds the capacity of %d. "
-                "See docs/alerts.md#roomfillsup for how to free capacity",
-                in_use,
-                self._size,
-            )
-        elif was_full and not self.is_full:
-            _log.warning("new keys and counters are accepted again: etcd's database uses %d bytes", in_use)
+    def update(self, in_use: int, counters: int) -> None:
+        """Record how many bytes of the database are in use, and how many counters there are."""
+        self._database.update(in_use)
+        self._counters.update(counters)
 
-    def admits(self, client: str) -> bool:
+    def admits(self, client: str, *, is_new_counter: bool = False) -> bool:
         """Return whether a client may add a key or a counter now.
 
         Without tokens, `client` is "". The reserve is then never used, because clients can't be told apart.
         """
-        return not self.is_full or (bool(client) and self._has_reserve and self._is_slow(client))
+        limits = (self._database, self._counters) if is_new_counter else (self._database,)
+        if all(limit.used_share <= 1 for limit in limits):
+            return True
+        return bool(client) and all(limit.has_reserve for limit in limits) and self._is_slow(client)
 
     def _is_slow(self, client: str) -> bool:
         """Record a request from this client, and return whether the client is within the rate limit for the reserve.

@@ -56,6 +56,9 @@ class Settings(EtcdSettings):
         f"reject new keys and counters when etcd's database uses more than this many bytes (default: {_DEFAULT_ROOM})",
         str(_DEFAULT_ROOM),
     )
+    max_counters: int = variable(
+        "MAX_COUNTERS", whole_number(1), "reject new counters when there are this many (default: 1000000)", "1000000"
+    )
     key_retention: int = variable(
         "KEY_RETENTION", whole_number(1), "seconds for which an Idempotency-Key is remembered (default: 86400)", "86400"
     )

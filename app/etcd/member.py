@@ -16,7 +16,7 @@ from etcd.status import Status, parse_status
 from etcd.watch import ALL_KEYS, KeyRange, Watch
 from service.epochs import FIRST_EPOCH, Epoch, new_count_epoch
 
-# Timeout, in seconds, for slow calls: snapshots, defragmentation and compaction.
+# Timeout, in seconds, for slow calls: snapshots, scans, defragmentation and compaction.
 _LONG_TIMEOUT = 600.0
 
 
@@ -47,6 +47,10 @@ class MemberClient:
             self._endpoint_index = index % len(self._endpoints)
             self._channel = channel = open_channel(self._endpoints[self._endpoint_index])
             self._kv = rpc.KVStub(channel)
+            # aetcd's stubs lack this call. Its response has the same encoding as a ResponseOp with a range.
+            self._range_stream = channel.unary_stream(
+                "/etcdserverpb.KV/RangeStream", rpc.RangeRequest.SerializeToString, rpc.ResponseOp.FromString
+            )
             self._lease = rpc.LeaseStub(channel)
             self._cluster = rpc.ClusterStub(channel)
             self._watch = rpc.WatchStub(channel)
@@ -106,6 +110,21 @@ class MemberClient:
     def read(self, request: rpc.RangeRequest) -> rpc.RangeResponse:
         """Read keys. The read is linearizable unless the request says otherwise."""
         return self._call(self._kv.Range, request)
+
+    def scan(self, request: rpc.RangeRequest) -> Iterator[rpc.RangeResponse]:
+        """Yield a range of any size in parts, of which only the last has a header. The caller may stop early.
+
+        Don't page through a large range with `read`. For each page, etcd counts all keys up to the range's end, and
+        applies no write meanwhile. That takes a second with two million keys.
+        """
+        try:
+            with translate_errors():
+                # gRPC cancels the call when the iterator is dropped.
+                yield from (part.response_range for part in self._range_stream(request, timeout=_LONG_TIMEOUT))
+        except EtcdUnavailableError as error:
+            if not str(error).startswith("UNIMPLEMENTED"):
+                raise
+            yield self._call(self._kv.Range, request, _LONG_TIMEOUT)  # etcd 3.6 can't stream a range
 
     def epoch(self) -> int:
         """Return the number in the key `epoch`. Also raises UnreadableKeyError."""

@@ -10,6 +10,7 @@ not a whole number, it is "invalid".
 
 import base64
 import json
+import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Literal
@@ -21,6 +22,12 @@ from tools.kube.kube import Kube
 from tools.kube.pod_http import first_pod
 
 Total = int | Literal["invalid", "unknown"]
+
+# The number of totals to read with one command. etcdctl shares the member's memory limit.
+_PAGE_SIZE = 50_000
+
+# Seconds that etcd gets for one page.
+_TIMEOUT = 30
 
 
 @dataclass(frozen=True)
@@ -71,9 +78,18 @@ def read(kube: Kube, namespace: str, limit: int = 0) -> Totals:
 
 def read_stored(kube: Kube, namespace: str, prefix: str = "", limit: int = 0, member: str = "") -> Totals:
     """Return etcd's totals for the names with this prefix. A limit of 0 means no limit. Raises CommandError."""
-    answer = etcdctl(kube, namespace, "get", "--prefix", f"--limit={limit}", key_of(prefix), member=member)
-    by_name = totals_in(answer, "kvs")
-    return Totals(by_name, omitted=answer.get("count", 0) - len(by_name))
+    start, end = key_of(prefix), key_of(prefix) + chr(sys.maxunicode)
+    options = [f"--limit={limit or _PAGE_SIZE}", f"--command-timeout={_TIMEOUT}s"]
+    by_name: dict[str, int | None] = {}
+    while True:
+        answer = etcdctl(kube, namespace, "get", *options, start, end, member=member)
+        if not by_name:
+            count = answer.get("count", 0)
+            options.append(f"--rev={answer['header']['revision']}")
+        by_name |= totals_in(answer, "kvs")
+        if limit or not answer.get("more"):
+            return Totals(by_name, omitted=count - len(by_name))
+        start = key_of(next(reversed(by_name)))  # an argument can't end with a zero byte, so read this key again
 
 
 def key_of(name: str) -> str:

@@ -26,7 +26,7 @@ def test_full_database_refuses_new_keys(cluster, monkeypatch):
         # This keeps the database full.
         running[0].etcd.transact(TxnRequest(success=[put(b"test/room", bytes(2 * FREE_BYTES))]))
         for replica in [one.replica for one in running]:
-            wait_until(lambda replica=replica: replica.room.is_full, "each replica notices the full database")
+            wait_until(lambda replica=replica: replica.room.used_share > 1, "each replica notices the full database")
             before = total_of(cluster.endpoints)
             assert increment(replica).value == before + 1
             assert increment(replica, name="new").failure == increment(replica, key="new").failure == "no room"

@@ -4,7 +4,7 @@ After a restore, a new cluster with older data answers at the same addresses. It
 a replica notices the restore before it uses those data.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import TypeVar
 
 from aetcd.rpc import RangeRequest, RangeResponse, TxnRequest, TxnResponse
@@ -23,8 +23,8 @@ class ReceiptLostError(Exception):
 class Cluster:
     """The etcd cluster of one epoch. Each restore creates a new cluster, without the previous cluster's receipts.
 
-    All methods raise the same errors as EtcdClient. `transact` and `read` also raise ReceiptLostError if the response
-    comes from another cluster.
+    All methods raise the same errors as EtcdClient. `transact`, `read` and `scan` also raise ReceiptLostError if the
+    response comes from another cluster.
     """
 
     def __init__(self, etcd: EtcdClient, cluster_id: int) -> None:
@@ -37,6 +37,11 @@ class Cluster:
 
     def read(self, request: RangeRequest) -> RangeResponse:
         return self._check_cluster(self._etcd.read(request))
+
+    def scan(self, request: RangeRequest) -> Iterator[RangeResponse]:
+        """Yield a range in parts. Only the last part shows which cluster has sent them."""
+        for part in self._etcd.scan(request):
+            yield self._check_cluster(part) if part.HasField("header") else part
 
     def watch(self, start: int) -> Iterable[Revision]:
         """Yield the revisions from `start` on that changed the counter's etcd keys. Also raises CompactedError."""

@@ -84,10 +84,12 @@ class EpochJoiner:
     def _enter_epoch(self, cluster: Cluster, epoch: Epoch) -> None:
         """Replace the previous epoch's state. Keep its larger totals, unless the count epoch has changed."""
         self.epoch_state.close()
-        state = EpochState(cluster, epoch)
-        read_all(state)
-        if epoch.count_epoch == self.epoch_state.epoch.count_epoch:
-            state.keep_larger_totals(self.epoch_state.totals)
+        revision, pairs = read_all(cluster)
+        # Hand the totals over instead of copying them, because the replica's memory may hold them only once.
+        state = EpochState(cluster, epoch, totals=self.epoch_state.totals)
+        if epoch.count_epoch != self.epoch_state.epoch.count_epoch:
+            state.totals.clear()
+        state.reset(revision, pairs)
         self.epoch_state = state
         follow_in_background(state)
 

@@ -116,6 +116,8 @@ class EpochState:
     def reset(self, revision: int, pairs: Iterable[KeyValue]) -> None:
         """Replace the state with `pairs`, which are all totals and receipts at `revision`, but keep newer entries."""
         with self._lock:
+            if self.is_closed:
+                return
             self.watched_revision = self.results_since = revision
             previous_totals = self.totals
             # Keep newer entries, because clients may have received these values, and no other replica may know them.
@@ -125,15 +127,17 @@ class EpochState:
             self.invalid_totals.clear()
             for pair in pairs:
                 self._apply_put(pair)
-            self.keep_larger_totals(previous_totals)
+                if previous_totals and pair.key.startswith(keys.TOTAL_PREFIX):
+                    name = keys.counter_name(pair.key)
+                    self._keep_if_larger(name, previous_totals.pop(name, _NO_TOTAL))  # `pop` frees its memory
+            previous_totals.clear()
 
-    def keep_larger_totals(self, previous_totals: Mapping[str, Total]) -> None:
-        """Keep each previous total that is larger than the current one, unless its etcd key was recreated since."""
-        for name, previous in previous_totals.items():
-            current = self.total_of(name)
-            if previous.value > current.value and 0 < current.first_seen <= previous.last_seen:
-                self.totals[name] = current._replace(value=previous.value)
-                self.lowered_totals.add(name)
+    def _keep_if_larger(self, name: str, previous: Total) -> None:
+        """Keep a previous total that is larger than the current one, unless its etcd key was recreated since."""
+        current = self.total_of(name)
+        if previous.value > current.value and 0 < current.first_seen <= previous.last_seen:
+            self.totals[name] = current._replace(value=previous.value)
+            self.lowered_totals.add(name)
 
     def apply_revision(self, revision: Revision) -> None:
         """Apply all changes of one revision, which the watch has delivered."""

@@ -9,7 +9,9 @@ A node's clock may be wrong by days, so each pass ages the results by at most MA
 """
 
 import time
+from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from itertools import pairwise
 
 from aetcd.rpc import RangeRequest, TxnRequest
@@ -17,6 +19,7 @@ from aetcd.rpc import RangeRequest, TxnRequest
 from counter.protocol.cluster import Cluster
 from counter.protocol.commit import MAX_OPERATIONS
 from etcd import keys
+from etcd.errors import EtcdUnavailableError
 from etcd.operations import delete, put, unchanged
 
 # Seconds that one pass through all results takes.
@@ -54,14 +57,13 @@ def delete_old_results(cluster: Cluster, retention: float, wait: Callable[[float
         (now, ages.header.revision),
     ]
     old_revisions = [revision for timestamp, revision in dated_revisions if timestamp <= now - retention]
-    for start, end in pairwise(_BOUNDS):
-        request = RangeRequest(key=start, range_end=end, keys_only=True, max_mod_revision=max(old_revisions, default=1))
-        remaining = cluster.read(request).kvs
-        while remaining:
-            chunk, remaining = remaining[:MAX_OPERATIONS], remaining[MAX_OPERATIONS:]
-            # Another replica may have deleted a result meanwhile, and its key may have been counted again.
-            compare = [unchanged(pair.key, pair.mod_revision) for pair in chunk]
-            cluster.transact(TxnRequest(compare=compare, success=[delete(pair.key) for pair in chunk]))
+    slices = deque(pairwise(_BOUNDS))
+    while slices:
+        # Retry a slice after a timeout. If the pass started over, one timeout every ten minutes would keep it from ever
+        # recording the ages, and no result would expire.
+        with suppress(EtcdUnavailableError):
+            _delete_in_slice(cluster, *slices[0], max(old_revisions, default=1))
+            slices.popleft()
         if wait(PASS_DURATION / (len(_BOUNDS) - 1)):
             return
     # Of the pairs that are older than the retention, only the latest is still needed. The stored value starts with a
@@ -72,6 +74,15 @@ def delete_old_results(cluster: Cluster, retention: float, wait: Callable[[float
     value = " ".join(["0", *(f"{timestamp} {revision}" for timestamp, revision in needed_revisions)]).encode()
     mod_revision = ages.kvs[0].mod_revision if ages.kvs else 0
     cluster.transact(TxnRequest(compare=[unchanged(keys.AGES, mod_revision)], success=[put(keys.AGES, value)]))
+
+
+def _delete_in_slice(cluster: Cluster, start: bytes, end: bytes, max_revision: int) -> None:
+    remaining = cluster.read(RangeRequest(key=start, range_end=end, keys_only=True, max_mod_revision=max_revision)).kvs
+    while remaining:
+        chunk, remaining = remaining[:MAX_OPERATIONS], remaining[MAX_OPERATIONS:]
+        # Another replica may have deleted a result meanwhile, and its key may have been counted again.
+        compare = [unchanged(pair.key, pair.mod_revision) for pair in chunk]
+        cluster.transact(TxnRequest(compare=compare, success=[delete(pair.key) for pair in chunk]))
 
 
 def _thinned(dated_revisions: list[tuple[int, int]], min_interval: float) -> list[tuple[int, int]]:

@@ -4,8 +4,9 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import chain
 
-from aetcd.rpc import KeyValue, RangeRequest
+from aetcd.rpc import KeyValue, RangeResponse
 
 from counter.protocol.cluster import Cluster, ReceiptLostError
 from counter.protocol.epoch_state import EpochState
@@ -13,21 +14,20 @@ from etcd import keys
 from etcd.errors import CompactedError, EtcdError
 from etcd.operations import prefix_request
 
-# Keys per read. With 1,000 per read, reading 300,000 keys takes six times as long.
-_PAGE_SIZE = 10_000
-
 # Seconds to wait before restarting the watch.
 _BACKOFF = 0.2
 
 
-def read_all(state: EpochState) -> None:
-    """Reset a state to all totals and receipts, as they are at one revision.
+def read_all(cluster: Cluster) -> tuple[int, Iterator[KeyValue]]:
+    """Return a revision, and all totals and receipts at that revision. Raises ReceiptLostError and EtcdError.
 
-    Raises ReceiptLostError and EtcdError.
+    The iterator raises no error, because everything has been read by then.
     """
-    receipts = state.cluster.read(prefix_request(keys.RECEIPT_PREFIX))
+    receipts = cluster.read(prefix_request(keys.RECEIPT_PREFIX))
     revision = int(receipts.header.revision)
-    state.reset(revision, [*receipts.kvs, *_read_in_pages(state.cluster, prefix_request(keys.TOTAL_PREFIX, revision))])
+    # Keep the parts serialized until they are needed. Parsed, they would take as much memory as the whole state.
+    parts = [part.SerializeToString() for part in cluster.scan(prefix_request(keys.TOTAL_PREFIX, revision))]
+    return revision, chain(receipts.kvs, chain.from_iterable(RangeResponse.FromString(part).kvs for part in parts))
 
 
 def follow_in_background(state: EpochState) -> None:
@@ -45,15 +45,5 @@ def follow(state: EpochState) -> None:
                     if state.is_closed:
                         return
             except CompactedError:
-                read_all(state)
+                state.reset(*read_all(state.cluster))
         time.sleep(_BACKOFF)
-
-
-def _read_in_pages(cluster: Cluster, request: RangeRequest) -> Iterator[KeyValue]:
-    request.limit = _PAGE_SIZE
-    while True:
-        page = cluster.read(request)
-        yield from page.kvs
-        if not page.more:
-            return
-        request.key = page.kvs[-1].key + b"\0"

@@ -8,6 +8,7 @@ Reads need not check for a recovery in progress, because a replica can register 
 """
 
 from collections.abc import Collection, Mapping, Sequence
+from itertools import chain, islice
 from typing import NamedTuple
 
 from aetcd.rpc import RangeRequest, RequestOp, TxnRequest, TxnResponse
@@ -17,6 +18,9 @@ from counter.protocol.commit import MAX_OPERATIONS
 from counter.protocol.epoch_state import EpochState, total_in
 from etcd import keys
 from etcd.operations import exists, get, prefix_request
+
+# Up to this many counters, etcd may count them all for a page. That delays writes by 5 ms.
+_MAX_COUNTED = 10_000
 
 
 class TotalsQuery(NamedTuple):
@@ -47,8 +51,7 @@ def read_totals(state: EpochState, receipt: str, queries: Collection[TotalsQuery
     remaining = list(queries)
     while remaining:
         chunk, remaining = remaining[:MAX_OPERATIONS], remaining[MAX_OPERATIONS:]
-        gets = [RequestOp(request_range=RangeRequest(key=key, range_end=end, limit=limit)) for key, end, limit in chunk]
-        response = _read(state, receipt, gets)
+        response = _read_ranges(state, receipt, chunk)
         for query, part in zip(chunk, response.responses, strict=True):
             current_totals = {keys.counter_name(pair.key): total_in(pair) for pair in part.response_range.kvs}
             state.update(current_totals, {}, int(response.header.revision))
@@ -57,6 +60,29 @@ def read_totals(state: EpochState, receipt: str, queries: Collection[TotalsQuery
                 for name, total in current_totals.items()
             }
     return totals
+
+
+def _read_ranges(state: EpochState, receipt: str, queries: Sequence[TotalsQuery]) -> TxnResponse:
+    """Read the queries' keys in one transaction."""
+    while True:
+        narrowed = [_narrowed(query, state) for query in queries]
+        ranges = (RangeRequest(key=key, range_end=end, limit=limit) for key, end, limit in narrowed)
+        response = _read(state, receipt, [RequestOp(request_range=each) for each in ranges])
+        # If counters were deleted meanwhile, a narrowed page is too short, and would look like the last one.
+        if all(
+            sent == query or len(part.response_range.kvs) == query.limit
+            for query, sent, part in zip(queries, narrowed, response.responses, strict=True)
+        ):
+            return response
+
+
+def _narrowed(query: TotalsQuery, state: EpochState) -> TotalsQuery:
+    """Return a query that ends right after its page, so that etcd does not count all later counters."""
+    if not query.end or len(state.totals) <= _MAX_COUNTED:
+        return query
+    parts = state.cluster.scan(RangeRequest(key=query.key, range_end=query.end, keys_only=True))
+    pair_after_page = next(islice(chain.from_iterable(part.kvs for part in parts), query.limit, None), None)
+    return query._replace(end=pair_after_page.key) if pair_after_page else query
 
 
 def read_known_keys(state: EpochState, receipt: str, result_keys: Collection[bytes]) -> set[bytes]:

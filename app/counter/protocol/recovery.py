@@ -14,7 +14,7 @@ import json
 import logging
 import time
 import uuid
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from aetcd.rpc import Compare, RequestOp, TxnRequest
 
@@ -53,6 +53,8 @@ class Recovery:
         self._epoch_unchanged = has_value(keys.EPOCH, epoch.encode())
         self._restored = restored
         self._state = state
+        self._unmerged: Iterator[tuple[bytes, bytes]] | None = None
+        self._chunk: dict[bytes, bytes] = {}
         self._newest_revision = -1
         self._last_merge_at = 0.0
 
@@ -69,17 +71,22 @@ class Recovery:
         self._end_if_merged()
 
     def _merge(self, keys_in_doubt: Iterable[bytes]) -> None:
-        """Merge all values that this replica knows into etcd, and then write its view. This is safe to retry."""
+        """Merge all values that this replica knows into etcd, and then write its view.
+
+        After an error, the next call continues with the same chunk. With a million totals, a merge that started over
+        might never finish.
+        """
         state = self._state
         state.close()
         if not can_know_more(state.epoch, self._restored):
             return
         view_key = keys.VIEW_PREFIX + uuid.uuid4().hex.encode()
-        remaining = values_to_merge(state, self._restored, keys_in_doubt)
-        while remaining:
-            chunk, remaining = dict(remaining[:MAX_MERGED_VALUES]), remaining[MAX_MERGED_VALUES:]
-            while not self._put_larger(chunk, view_key):
-                pass
+        if self._unmerged is None:
+            self._unmerged = values_to_merge(state, self._restored, [*keys_in_doubt])
+        while chunk := self._chunk or dict(itertools.islice(self._unmerged, MAX_MERGED_VALUES)):
+            self._chunk = chunk
+            if self._put_larger(chunk, view_key):
+                self._chunk = {}
         self._write([], [put(view_key, encode_view(state))])
 
     def _put_larger(self, values: Mapping[bytes, bytes], view_key: bytes) -> bool:
@@ -139,17 +146,15 @@ def can_know_more(epoch: Epoch, restored: View) -> bool:
     return epoch.number > 0 and epoch.number >= restored.epoch
 
 
-def values_to_merge(state: EpochState, restored: View, keys_in_doubt: Iterable[bytes]) -> list[tuple[bytes, bytes]]:
-    """Return the keys and values that the restored data may lack, totals first."""
+def values_to_merge(state: EpochState, restored: View, keys_in_doubt: Iterable[bytes]) -> Iterator[tuple[bytes, bytes]]:
+    """Yield the keys and values that the restored data may lack, totals first."""
     # Up to this revision, the restored data have everything of their epoch.
     restored_revision = restored.at if state.epoch.number == restored.epoch else 0
-    totals = {
-        keys.total_key(name): b"%d" % total.value
-        for name, total in state.totals.items()
-        if total.last_seen > restored_revision
-    }
+    for name, total in state.totals.items():
+        if total.last_seen > restored_revision:
+            yield keys.total_key(name), b"%d" % total.value
     results = {key: result for key, (result, revision) in state.results.items() if revision > restored_revision}
-    return [*(totals | dict.fromkeys(keys_in_doubt, keys.UNKNOWN_RESULT) | results).items()]
+    yield from (dict.fromkeys(keys_in_doubt, keys.UNKNOWN_RESULT) | results).items()
 
 
 def has_all_values(epoch: int, restored: View, views: Sequence[View]) -> bool:

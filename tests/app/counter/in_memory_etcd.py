@@ -77,6 +77,9 @@ class InMemoryEtcd:
         with self.lock:
             return self.range(request)
 
+    def scan(self, request: RangeRequest) -> Iterator[RangeResponse]:
+        yield self.read(request)
+
     def watch(self, start: int, cluster: int, _keys: KeyRange = ALL_KEYS) -> Iterator[Revision]:
         """Yield the existing revisions, and then raise EtcdUnavailableError like an interrupted watch."""
         self._require_connection()

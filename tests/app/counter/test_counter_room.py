@@ -5,6 +5,7 @@ import pytest
 from counter.room import Room
 
 SIZE = 100 * 1024**2
+MAX_COUNTERS = 1000
 
 
 @pytest.fixture
@@ -14,9 +15,9 @@ def clock(monkeypatch):
     return clock
 
 
-def room_with(in_use):
-    room = Room(SIZE)
-    room.update(in_use)
+def room_with(in_use, counters=0):
+    room = Room(SIZE, MAX_COUNTERS)
+    room.update(in_use, counters)
     return room
 
 
@@ -51,3 +52,12 @@ def test_reserve_ends_a_quarter_above_the_capacity():
 
 def test_nobody_uses_the_reserve_without_tokens():
     assert not room_with(SIZE + 1).admits("")
+
+
+def test_too_many_counters_refuse_only_new_counters():
+    room = room_with(0, MAX_COUNTERS + 1)
+    assert (room.admits(""), room.admits("", is_new_counter=True), room.used_share) == (True, False, 1.001)
+
+
+def test_counters_have_a_reserve_too():
+    assert [room_with(0, counters).admits("slow", is_new_counter=True) for counters in (1250, 1251)] == [True, False]

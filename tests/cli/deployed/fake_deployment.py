@@ -42,7 +42,8 @@ class FakeDeployment(InMemoryKube):
             {**_ours(members_config(NAMESPACE)), "data": {"endpoints": "https://etcd0:2379", "members": str(size)}}
         )
         status = {"observedGeneration": 1, **dict.fromkeys(("replicas", "updatedReplicas", "readyReplicas"), size)}
-        members = {"spec": {"replicas": size, "template": {"spec": {}}}, "status": status}
+        members = {"spec": {"replicas": size, "template": {"spec": {"containers": []}}}, "status": status}
+        members["spec"]["volumeClaimTemplates"] = [{"spec": {"resources": {"requests": {"storage": "1Gi"}}}}]
         self.put({**_ours(stateful_set(NAMESPACE)), **members})
         self.record = Record(1, 7, frozenset(range(size)), size=size)
 
@@ -66,11 +67,15 @@ class FakeDeployment(InMemoryKube):
         """Emulate the etcdctl command that lists all totals."""
         if isinstance(self.totals, str):
             raise CommandError(self.totals)
-        *words, limit, key = command
-        assert (container, words, key) == ("etcd", ["etcdctl", "--write-out=json", "get", "--prefix"], "n/")
-        listed = sorted(self.totals.items())[: int(limit.removeprefix("--limit=")) or None]
-        pairs = [{"key": _encode(f"n/{name}"), "value": _encode(str(total))} for name, total in listed]
-        return json.dumps({"kvs": pairs, "count": len(self.totals)} if pairs else {})
+        *words, start, _end = command
+        options = dict(word.split("=") for word in words[3:])
+        assert (container, words[:3]) == ("etcd", ["etcdctl", "--write-out=json", "get"])
+        assert options.keys() <= {"--limit", "--command-timeout", "--rev"}
+        listed = [(name, total) for name, total in sorted(self.totals.items()) if f"n/{name}" >= start]
+        page = listed[: int(options["--limit"])]
+        pairs = [{"key": _encode(f"n/{name}"), "value": _encode(str(total))} for name, total in page]
+        answer = {"header": {"revision": 9}, "kvs": pairs, "count": len(listed), "more": page != listed}
+        return json.dumps({field: value for field, value in answer.items() if value})  # etcdctl omits empty fields
 
     def add_pod(self, workload, local_port, port=8080, *, number=1, state="running"):
         """Add a pod whose container has this state. Connections to the pod's `port` go to `local_port`."""

@@ -122,9 +122,10 @@ def _keep_newest_total(original: Callable, self: EpochState, name: str, new: Tot
 
 
 def _keep_all_totals(original: Callable, self: EpochJoiner, *arguments: object) -> None:
-    previous_totals = self.epoch_state.totals
+    previous_totals = dict(self.epoch_state.totals)
     original(self, *arguments)
-    self.epoch_state.keep_larger_totals(previous_totals)
+    for name, total in previous_totals.items():
+        self.epoch_state._keep_if_larger(name, total)
 
 
 def _stripped(increments: Sequence[Increment], field: str) -> list[Increment]:
@@ -219,7 +220,7 @@ RULES: dict[str, Mutation] = {
     ),
     "a total never goes down": _replacing(EpochState, "_update_total", _keep_newest_total),
     "a total does not go down when everything is read again": _replacing(
-        EpochState, "keep_larger_totals", lambda *_: None
+        EpochState, "_keep_if_larger", lambda *_: None
     ),
     "a replica writes a larger total back": _replacing(
         counting, "write_back_totals", lambda _, state, __: state.lowered_totals.clear()
@@ -257,7 +258,7 @@ RULES: dict[str, Mutation] = {
         recovery, "can_know_more", lambda _, epoch, __: epoch.number > 0
     ),
     "totals are merged before results": _replacing(
-        recovery, "values_to_merge", lambda original, *arguments: original(*arguments)[::-1]
+        recovery, "values_to_merge", lambda original, *arguments: reversed([*original(*arguments)])
     ),
     "merging compares what it replaces": _without_comparisons("merge", keys.TOTAL_PREFIX, keys.RESULT_PREFIX),
     "merging compares that the count is still being recovered": _without_comparisons("merge", keys.EPOCH),

@@ -1,5 +1,7 @@
 """Old results are deleted, a slice at a time."""
 
+import itertools
+
 import pytest
 
 from counter.protocol import expiry
@@ -97,3 +99,15 @@ def test_pass_is_spread_out_and_can_be_stopped(store, delete_old):
     before = dict(store.values)
     delete_old(lambda _: True)
     assert store.values == before
+
+
+def test_pass_continues_after_a_timeout(store):
+    """Otherwise no result would expire in a database that is slow once in each pass."""
+    put(store, *map(str, range(300)))
+    slices = itertools.count()
+
+    def fail_now_and_then(_seconds):
+        store.is_down = next(slices) % 100 == 0
+
+    delete_old_results(Cluster(store, store.cluster), 0, fail_now_and_then)
+    assert count_results(store) == 0

@@ -1,5 +1,8 @@
 """Cases that the model does not cover: timeouts, and epoch numbers that restart at 1 when only a replica survives."""
 
+import itertools
+from contextlib import suppress
+
 from aetcd.rpc import KeyValue
 
 from counter.protocol import recovery
@@ -8,6 +11,7 @@ from counter.protocol.epoch_joiner import LEASE_TTL
 from counter.protocol.epoch_state import EpochState, Total
 from counter.protocol.recovery import Recovery
 from etcd import keys
+from etcd.errors import EtcdUnavailableError
 from service.epochs import Epoch, View, parse_epoch
 from tests.app.counter.in_memory_etcd import InMemoryEtcd
 
@@ -67,3 +71,23 @@ def test_late_merge_does_not_reuse_a_count_epoch(monkeypatch):
         now += recovery.HUNG_REPLICA_TIMEOUT
     assert parse_epoch(etcd.values[keys.EPOCH]) == Epoch(1, 6)
     assert etcd.values[b"n/"] == b"42"
+
+
+def test_merge_continues_after_each_timeout(store, monkeypatch):
+    """A merge that started over would never finish, because it needs more calls than succeed in a row."""
+    epoch = Epoch(2, 0, View())
+    store.put(keys.EPOCH, epoch.encode())
+    state = EpochState(Cluster(store, store.cluster), Epoch(1, 1))
+    state.update({f"user-{number}": Total(7, 1, 1, 1) for number in range(1000)}, {}, 1)
+    replica, calls, transact = Recovery(state.cluster, epoch, View(), state), itertools.count(1), store.transact
+
+    def fail_now_and_then(request):
+        store.is_down = next(calls) % 6 == 0
+        return transact(request)
+
+    monkeypatch.setattr(store, "transact", fail_now_and_then)
+    for _ in range(10):
+        with suppress(EtcdUnavailableError):
+            replica.step([])
+    assert replica.has_merged
+    assert sum(key.startswith(keys.TOTAL_PREFIX) for key in store.values) == 1000

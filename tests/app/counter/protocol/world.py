@@ -172,6 +172,9 @@ class Replica:
     def read(self, request: RangeRequest) -> Any:
         return self.world.current_process.make_call("read", lambda: self.world.etcd.read(request))
 
+    def scan(self, request: RangeRequest) -> Any:
+        return [self.read(request)]
+
     def grant_lease(self, seconds: int) -> int:
         return int(self.world.etcd.grant_lease(seconds))
 
@@ -207,7 +210,7 @@ class Replica:
                     state.apply_revision(revision)
                     return
             except CompactedError:
-                read_all(state)
+                state.reset(*read_all(state.cluster))
 
     def watch(self, start: int, cluster: int, _: Any) -> Any:
         return self.world.etcd.watch(start, cluster)

@@ -1,0 +1,63 @@
+"""Reads of more counters than etcd returns at once."""
+
+from dataclasses import replace
+
+import pytest
+from aetcd.rpc import TxnRequest
+
+from counter.protocol import queries
+from counter.protocol.inbox import IncrementFailure
+from counter.protocol.queries import page_query
+from etcd import keys
+from etcd.member import MemberClient
+from etcd.operations import delete, put
+from tests.app.counter.replica_settings import SETTINGS
+from tests.members.cluster import TIMEOUT, Cluster, wait_until
+from tests.members.healing.scenarios import PREVIOUS_ETCD_MODULE
+from tests.members.load import running_replicas
+from tools import etcd_programs
+
+NAMES = [f"user-{number:05}" for number in range(12_000)]
+
+
+@pytest.fixture(params=[etcd_programs.MODULE, PREVIOUS_ETCD_MODULE], ids=["streams", "can't stream"])
+def etcd(request, programs, tmp_path):
+    """Yield a client for a cluster that has a counter for each of NAMES."""
+    cluster = Cluster(tmp_path, etcd_programs.build(request.param))
+    try:
+        cluster.start()
+        with MemberClient(*cluster.endpoints, timeout=TIMEOUT) as etcd:
+            for first in range(0, len(NAMES), 120):
+                etcd.transact(TxnRequest(success=[put(keys.total_key(name), b"7") for name in NAMES[first:][:120]]))
+            etcd.endpoints = cluster.endpoints
+            yield etcd
+    finally:
+        cluster.close()
+
+
+def test_replica_lists_pages_without_counting_the_rest(etcd, monkeypatch):
+    read, counted = queries._read, []
+
+    def delete_and_read(*arguments):
+        etcd.transact(TxnRequest(success=[delete(keys.total_key(NAMES[500]))]))
+        response = read(*arguments)
+        counted.append(response.responses[0].response_range.count)
+        return response
+
+    monkeypatch.setattr(queries, "_read", delete_and_read)
+    with running_replicas(etcd.endpoints, count=1, timeout=TIMEOUT) as [running]:
+        wait_until(lambda: running.replica.has_receipt, "the replica has read all counters")
+        assert [*running.replica.epoch_state.totals] == NAMES
+        query = page_query("", "", 1000)
+        page = running.replica.fetch_page([query]).result()[query]
+    assert [*page] == NAMES[:500] + NAMES[501:1001]
+    assert counted == [999, 1000], "a page that a deletion has shortened is read again"
+
+
+def test_existing_counters_count_above_the_limit(etcd, monkeypatch):
+    monkeypatch.setattr("tests.members.load.SETTINGS", replace(SETTINGS, max_counters=1000))
+    monkeypatch.setattr("counter.replica._KEEPALIVE_INTERVAL", 0.1)
+    with running_replicas(etcd.endpoints, count=1, timeout=TIMEOUT) as [running]:
+        wait_until(lambda: running.replica.room.used_share == 12, "the replica notices the limit")
+        assert running.replica.increment(NAMES[0], key="new").result() == 8
+        assert running.replica.increment("new", key="new").result() is IncrementFailure.NO_ROOM
