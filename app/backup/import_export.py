@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 
-from backup.count_at_revision import TOTALS_PER_PAGE, CountAtRevision, NamedTotal
+from backup.count_at_revision import CountAtRevision, NamedTotal
 from etcd import keys
 from member import command
 from member.command import FirstMember
@@ -72,5 +72,5 @@ def _read_content(etcd: StandaloneEtcd, revision: int) -> CountAtRevision:
 
 
 def _read_totals(etcd: StandaloneEtcd) -> Iterator[NamedTotal]:
-    for pair in etcd.scan_prefix(keys.TOTAL_PREFIX.decode(), TOTALS_PER_PAGE):
+    for pair in etcd.scan_prefix(keys.TOTAL_PREFIX.decode()):
         yield keys.counter_name(pair.key), keys.parse_total(pair.value)

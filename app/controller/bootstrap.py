@@ -22,7 +22,7 @@ from controller.decision import (
     unreadable_history_message,
 )
 from controller.facts import Facts, MemberFacts
-from controller.record import ManualRequest, Record, RequestKind
+from controller.record import WITHDRAW_COMMAND, ManualRequest, Record, RequestKind
 from member.messages import ASIDE_DATA, OWN_DATA, UNKNOWN_REVISION, Begin, DataVersion, Order, SetAside, Start
 from service.epochs import revision_bump
 
@@ -169,6 +169,8 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
         for member in situation.without_data
         if record.seed_pod_uid and members[member].pod_uid == record.seed_pod_uid
     ]:
+        if reason := _lack_of_space(situation, late_seeds[0]):
+            return _wait_for_manual_request(situation, reason)
         return _restart_pods(
             situation, late_seeds, f"restarting {pod_names(late_seeds)}, which did not begin epoch {record.epoch}"
         )
@@ -211,6 +213,18 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
     if not members[seed].is_waiting:
         return _restart_pods(situation, [seed], f"restarting etcd-{seed}, which will begin the next epoch")
     return _begin_epoch(seed, source, situation, token)
+
+
+def _lack_of_space(situation: _Situation, seed: int) -> str:
+    """Return advice if the seed has run out of space, and another attempt would restore the same data, or else ""."""
+    seed_facts = situation.facts.members[seed]
+    if seed_facts.no_space_for != _choose_source(situation, _newest_data(seed_facts)).name:
+        return ""
+    withdraw = f". To continue with the newest data instead, run `{WITHDRAW_COMMAND}`" if situation.request else ""
+    return (
+        f"the volume of etcd-{seed} has too little free space. Delete any other files from it, or raise etcdStorage "
+        f"(docs/operations.md#larger-volumes){withdraw}"
+    )
 
 
 def _other_history_message(situation: _Situation) -> str:

@@ -22,6 +22,7 @@ class MemberFacts:
     aside: DataVersion | None = None  # the data that the member has set aside in `data.old`
     problem: str = ""  # why the member's last order failed, as the member reports it
     etcd_version: tuple[int, ...] = PREVIOUS_ETCD  # only known while the member waits for an order
+    no_space_for: str | None = None  # the source from which the member can't begin an epoch, because its volume is full
     has_volume: bool = True  # a member without a volume has no data and no running pod
 
 

@@ -107,6 +107,7 @@ def _waiting_members(reports: Mapping[int, Report], kubernetes: KubernetesFacts)
             aside=report.aside,
             problem=report.trouble,
             etcd_version=report.etcd or PREVIOUS_ETCD,
+            no_space_for=report.no_space_for,
         )
         for member, report in reports.items()
         if report.pod == kubernetes.pod_uids.get(member)

@@ -23,6 +23,10 @@ from service.tls import CONTROLLER_ROLE, MEMBER_ROLE, Identity, etcd_tls_flags
 # replicas at once, so some increments, and their clients, would have to wait.
 MAX_TRANSACTION_OPERATIONS = 500
 
+# A compaction reads all keys, and sleeps for 10 ms after each batch. With etcd's default of 1,000 keys, it would sleep
+# half of the time. A compaction that outlasts the interval stores no hash, so the corruption check would stop.
+_COMPACTION_BATCH_LIMIT = "--compaction-batch-limit=10000"
+
 
 @dataclass(frozen=True)
 class FirstMember:
@@ -69,6 +73,7 @@ def for_member(member: MemberSettings, *, existing_cluster: Sequence[int] = ()) 
         *("etcd", *flags(member.name, member.data_dir, urls, peer_urls)),
         f"--initial-cluster-state={'existing' if existing_cluster else 'new'}",
         f"--quota-backend-bytes={member.quota}",
+        f"--snapshot-catchup-entries={member.catch_up_entries}",
     ]
     if member.identity is not None:
         arguments += [
@@ -102,9 +107,13 @@ def flags(name: str, data_dir: Path, urls: Mapping[str, str], peer_urls: Mapping
         # even if the other members are the corrupt ones. Source: server/etcdserver/corrupt.go of etcd 3.6.
         "--feature-gates=CompactHashCheck=true",
         # Every five minutes, etcd compacts the revisions that are older than five minutes. By then, all watches have
-        # passed them. With a million keys, a compaction takes 8 s of CPU time.
+        # passed them.
         "--auto-compaction-mode=periodic",
         "--auto-compaction-retention=5m",
+        _COMPACTION_BATCH_LIMIT,
+        # Keep only the Raft log segments that etcd needs to start. By default it keeps five, which with the next one
+        # take 384 MB, and leave no space to defragment the database on a small volume.
+        "--max-wals=1",
         # After a voter has been added, etcd refuses to add members for five seconds. So the controller adds all new
         # members as learners before it promotes any of them.
         f"--max-learners={MAX_MEMBERS}",

@@ -2,8 +2,11 @@
 
 etcd runs in `data`. The previous data dir is kept as `data.old`. A new data dir is built as `data.new`, and renamed
 when it is complete. So `data` and `data.old` are never incomplete, no matter when the member is killed.
+
+Only the database of `data.old` is ever used again, so its Raft log is emptied. The log can be larger than the database.
 """
 
+import errno
 import json
 import os
 import shutil
@@ -22,6 +25,10 @@ _LEFTOVERS = ("new", "file", "journal", "gone", "saved", "copy", "starts", "repl
 # etcd needs this much free space to continue: one segment of its Raft log.
 _MIN_FREE_BYTES = 64 << 20
 
+# The size of a Raft log segment. A new log has two: the current one, and the next one, which etcd allocates in advance.
+# A running member keeps the previous one, too, until its next Raft snapshot (`--max-wals` in `command.py`).
+_SEGMENT_BYTES = 64_000_000
+
 
 class DataDir:
     """A member's data dir, and its previous data dir (`aside`). All methods may raise OSError."""
@@ -35,10 +42,11 @@ class DataDir:
 
     def remove_leftovers(self) -> None:
         """Remove temporary files and folders that a killed member has left behind."""
-        for path in map(self.sibling, _LEFTOVERS):
+        for path in [*map(self.sibling, _LEFTOVERS), *_raft_log_in(self.path).glob("*.tmp")]:
             if path.is_dir():
                 shutil.rmtree(path)
             path.unlink(missing_ok=True)
+        self._empty_old_raft_log()
 
     def make_new(self) -> Path:
         """Create an empty `data.new`, which `activate_new` activates later, and return its path."""
@@ -65,16 +73,40 @@ class DataDir:
             self._remove(self.aside)
             self.path.rename(self.aside)
             files.sync_folder(self.path.parent)
+            self._empty_old_raft_log()
 
-    def ensure_free_space(self) -> bool:
-        """Remove `aside` if the volume is full, and return whether etcd then has enough free space."""
-        if self._is_full():
+    def discard(self) -> None:
+        """Remove the data dir, and keep `aside`."""
+        self._remove(self.path)
+
+    def make_space_for_restore(self, size: int, *, may_remove_aside: bool) -> None:
+        """Ensure that `size` bytes and a new Raft log fit. Removes `aside` only if that is necessary, and enough."""
+        needed = size + 2 * _SEGMENT_BYTES
+        available = self.free_bytes() + (_size_of(self.aside) if may_remove_aside else 0)
+        if available < needed:
+            raise OSError(errno.ENOSPC, f"the restore needs {needed >> 20} MiB, but only {available >> 20} are free")
+        if self.free_bytes() < needed:
             self._remove(self.aside)
-        return not self._is_full()
 
-    def _is_full(self) -> bool:
-        filesystem = os.statvfs(self.path.parent)
-        return filesystem.f_bavail * filesystem.f_frsize < _MIN_FREE_BYTES
+    def make_space_for_etcd(self, quota: int) -> None:
+        """Remove `aside` if etcd may need its space.
+
+        etcd has its database twice while it defragments, and while it receives a Raft snapshot.
+        """
+        if self.is_full() or self.free_bytes() + _size_of(self.path) < 2 * quota + 3 * _SEGMENT_BYTES:
+            self._remove(self.aside)
+
+    def is_full(self) -> bool:
+        """Return whether etcd would fail because the volume is full."""
+        return self.free_bytes() < _MIN_FREE_BYTES
+
+    def free_bytes(self) -> int:
+        return shutil.disk_usage(self.path.parent).free
+
+    def _empty_old_raft_log(self) -> None:
+        """Truncate the segments in `aside`. They can't be deleted, because `epoch_of` of all releases looks for one."""
+        for segment in _raft_log_in(self.aside).glob("*"):
+            os.truncate(segment, 0)
 
     def _remove(self, folder: Path) -> None:
         """Remove a folder. It is renamed first, so that a partly removed folder is never mistaken for a data dir."""
@@ -102,12 +134,20 @@ def database_in(data_dir: Path) -> Path:
     return data_dir / "member" / "snap" / "db"
 
 
+def _raft_log_in(data_dir: Path) -> Path:
+    return data_dir / "member" / "wal"
+
+
+def _size_of(folder: Path) -> int:
+    return sum(path.stat().st_size for path in folder.rglob("*"))
+
+
 def epoch_of(data_dir: Path) -> int | None:
     """Return the epoch of the data in a data dir, or None if it has no data. Raises OSError."""
     wal_files: list[Path] = []
     with suppress(FileNotFoundError):
         # On a failing disk, `glob` would not raise an error, but find no files.
-        wal_files = [*(data_dir / "member" / "wal").iterdir()]
+        wal_files = [*_raft_log_in(data_dir).iterdir()]
     if not any(path.suffix == ".wal" for path in wal_files):
         return None
     with suppress(FileNotFoundError, ValueError, KeyError):

@@ -2,12 +2,16 @@
 
 import errno
 import time
+from dataclasses import replace
 from pathlib import Path
+from typing import NamedTuple
 
 from member import command, messages, seeding
 from member.data_dir import DataDir, epoch_of, revision_in
 from member.messages import (
+    ASIDE_DATA,
     CONTROLLER_TIMEOUT,
+    OWN_DATA,
     UNKNOWN_REVISION,
     Begin,
     DataVersion,
@@ -29,6 +33,17 @@ _RETRY_INTERVAL = 0.2
 # Errors that mean that the volume or its quota is full. They are retried, because they go away once space is freed.
 _FULL_VOLUME_ERRORS = (errno.ENOSPC, errno.EDQUOT)
 
+# After a restore has run out of space, another attempt is worthwhile once this many more bytes are free.
+_MIN_FREED_BYTES = 16 << 20
+
+
+class _Shortage(NamedTuple):
+    """A restore that has run out of space: its source, the free bytes afterwards, and the error message."""
+
+    source: str
+    free_bytes: int
+    problem: str
+
 
 class Launcher:
     """A member that waits for the controller's order to start etcd."""
@@ -38,6 +53,7 @@ class Launcher:
         self._data_dir = DataDir(member.data_dir)
         self._reports_revisions = False
         self._problem = ""
+        self._shortage: _Shortage | None = None
         self._last_answer_at = time.monotonic()
         self._last_text = ""
 
@@ -49,7 +65,7 @@ class Launcher:
                 if arguments := self._execute(self._request_order()):
                     return arguments
             except (DataOperationError, WebError, OSError) as error:
-                if isinstance(error, OSError) and error.errno not in _FULL_VOLUME_ERRORS:
+                if isinstance(error, OSError) and not _is_full_volume(error):
                     raise
                 # Retry within this process. If the process exited, Kubernetes would back off longer before each
                 # restart.
@@ -73,6 +89,8 @@ class Launcher:
         member, data_dir = self._member, self._data_dir
         data, aside = self._data_version(data_dir.path), self._data_version(data_dir.aside)
         report = Report(member.number, member.pod_uid, data, aside, self._problem, etcd_version())
+        if self._shortage and data_dir.free_bytes() < self._shortage.free_bytes + _MIN_FREED_BYTES:
+            report = replace(report, trouble=self._shortage.problem, no_space_for=self._shortage.source)
         url = f"{member.controller_url}/members/{member.number}"
         try:
             order = messages.parse_order(
@@ -111,17 +129,35 @@ class Launcher:
                 self._data_dir.set_aside()
                 self.log("moved the data to data.old, because this member's data will be replaced")
             case Start():
+                self._data_dir.make_space_for_etcd(self._member.quota)
                 # Don't start etcd on a full volume, where it would fail.
-                if not self._data_dir.ensure_free_space():
+                if self._data_dir.is_full():
                     raise OSError(errno.ENOSPC, "its volume is full. etcd starts as soon as 64 MiB are free")
                 return command.for_member(self._member)
             case Join(epoch, members):
                 self._data_dir.make_new()
                 self._data_dir.activate_new(epoch)
+                self._data_dir.make_space_for_etcd(self._member.quota)
                 self.log(f"joining the members {members} of epoch {epoch}")
                 return command.for_member(self._member, existing_cluster=members)
             case Begin(epoch=epoch, source=source):
                 self.log(f"beginning epoch {epoch} with {source or 'no data'}")
-                seeding.begin_epoch(self._member, self._data_dir, order)
+                self._begin_epoch(order)
+                self._data_dir.make_space_for_etcd(self._member.quota)
                 return command.for_member(self._member)
         return []
+
+    def _begin_epoch(self, order: Begin) -> None:
+        """Create the data dir of a new epoch. If space runs out, remember that, so that the controller waits."""
+        try:
+            seeding.begin_epoch(self._member, self._data_dir, order)
+        except (DataOperationError, OSError) as error:
+            if _is_full_volume(error) or self._data_dir.is_full():
+                self._data_dir.remove_leftovers()
+                source = ASIDE_DATA if order.source == OWN_DATA else order.source  # the data have been set aside
+                self._shortage = _Shortage(source, self._data_dir.free_bytes(), str(error))
+            raise
+
+
+def _is_full_volume(error: Exception) -> bool:
+    return isinstance(error, OSError) and error.errno in _FULL_VOLUME_ERRORS

@@ -37,6 +37,8 @@ class Report:
     aside: DataVersion | None = None  # the version in the previous data dir, if there is one
     trouble: str = ""  # why etcd can't start, or why the last order failed
     etcd: tuple[int, ...] = ()  # the member's etcd version, such as (3, 7); earlier releases don't report it
+    # The `Begin.source` for which the volume was too full, or None if there is none, or if space was freed since.
+    no_space_for: str | None = None
 
 
 # The orders.
@@ -97,9 +99,8 @@ def parse_report(text: bytes) -> Report:
     try:
         content = json.loads(text)
         data, aside = (DataVersion(**content[name]) if content[name] else None for name in ("data", "aside"))
-        return Report(
-            content["member"], content["pod"], data, aside, content["trouble"], tuple(content.get("etcd", ()))
-        )
+        etcd, no_space_for = tuple(content.get("etcd", ())), content.get("no_space_for")
+        return Report(content["member"], content["pod"], data, aside, content["trouble"], etcd, no_space_for)
     except (ValueError, TypeError, KeyError) as error:
         raise MessageError(f"{text[:200]!r} is not a report: {error!r}") from None
 

@@ -6,7 +6,10 @@ replicas have merged the values that they remember (see `service/epochs.py`).
 """
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from urllib.request import Request
 
 from member import command
 from member.addresses import PEER_PORT, url_of
@@ -15,67 +18,90 @@ from member.data_dir import DataDir, database_in
 from member.messages import ASIDE_DATA, OWN_DATA, Begin
 from member.settings import MemberSettings
 from member.standalone_etcd import DataOperationError, StandaloneEtcd, run, run_standalone
-from service import files, web
+from service import web
 from service.epochs import FIRST_EPOCH, Epoch, View, count_epoch_of_format_1, new_count_epoch, parse_epoch
 
 # Read timeout for downloads from the backup service, in seconds. Before the service sends the first bytes, it reads the
 # whole file, which may be 8 GiB in size and on a slow network share.
 _DOWNLOAD_TIMEOUT = 300.0
 
-# Number of totals to read per request.
-_TOTALS_PER_PAGE = 5000
+# Timeout for the bucket's totals, in seconds. The backup service has to download a snapshot, and to open it in etcd.
+_MERGE_TIMEOUT = 3600.0
+
+# The share of its usual memory that etcd gets in a merge. The bucket's totals need the rest.
+_MEMORY_SHARE_IN_MERGE = 0.75
 
 
 def begin_epoch(member: MemberSettings, data_dir: DataDir, order: Begin) -> None:
     """Create and activate the data dir of a new epoch. Raises DataOperationError, web.WebError and OSError."""
+    # The volume has space for only one of the member's data dirs beside the new one, and not for its Raft log.
+    if order.source == ASIDE_DATA:
+        data_dir.discard()
+    else:
+        data_dir.set_aside()
     new_dir = data_dir.make_new()
-    own_data_dir = {OWN_DATA: data_dir.path, ASIDE_DATA: data_dir.aside}.get(order.source)
-    database = data_dir.sibling("file") if own_data_dir is None else database_in(own_data_dir)
-    journal = data_dir.sibling("journal")
-    if order.source and own_data_dir is None:
-        if not member.backup_url:
-            raise DataOperationError(
-                f"can't download {order.source}: there is no backup service (BACKUP_URL is not set)"
-            )
-        web.download(f"{member.backup_url}/files/{order.source}", database, _DOWNLOAD_TIMEOUT, member.identity)
-        if not order.back:  # a rollback skips the journal, which has the increments after the snapshot
-            web.download(f"{member.backup_url}/journals/{order.source}", journal, _DOWNLOAD_TIMEOUT, member.identity)
     first_member = FirstMember(
         member.name, url_of(member.name, PEER_PORT, tls=member.identity is not None), order.token
     )
-    if order.source:
-        run(command.restore(database, new_dir, first_member, order.bump))
-    with run_standalone(new_dir, first_member, member.identity) as etcd:
-        last_counted = last_counted_revision(etcd)
-        if files.exists(journal):
-            with journal.open("rb") as lines:
-                last_counted = max(last_counted, etcd.replay_journal(lines))
+    with _database_of(order.source, member, data_dir) as database:
+        if database is not None:
+            run(command.restore(database, new_dir, first_member, order.bump))
+    print("preparing the restored data in a standalone etcd", flush=True)
+    with run_standalone(new_dir, first_member, member.identity, _MEMORY_SHARE_IN_MERGE if order.merge else 1) as etcd:
+        last_counted = etcd.revision() - order.bump
+        keep_receipts(etcd)
+        # A rollback skips the journal, which has the increments after the snapshot.
+        if order.source not in ("", OWN_DATA, ASIDE_DATA) and not order.back:
+            lines = web.read_lines(f"{member.backup_url}/journals/{order.source}", _DOWNLOAD_TIMEOUT, member.identity)
+            last_counted = max(last_counted, etcd.replay_journal(lines))
         write_epoch(etcd, order, last_counted)
         if order.merge:
-            answer = web.call(f"{member.backup_url}/offsite/totals", _DOWNLOAD_TIMEOUT, member.identity)
-            merge_totals(etcd, json.loads(answer)["totals"])
+            url = f"{member.backup_url}/offsite/totals"
+            merge_totals(etcd, json.loads(web.call(url, _MERGE_TIMEOUT, member.identity))["totals"])
     data_dir.activate_new(order.epoch)
 
 
-def merge_totals(etcd: StandaloneEtcd, totals: Mapping[str, int | None]) -> None:
-    """Raise each counter to its total in another history, if that is larger. Invalid totals stay as they are."""
-    own_totals = {pair.key: pair.value.strip() for pair in etcd.scan_prefix("n/", _TOTALS_PER_PAGE)}
-    etcd.put_all(
-        (f"n/{name}", str(total))
-        for name, total in totals.items()
-        if total and (own := own_totals.get(f"n/{name}".encode(), b"0")).isdigit() and total > int(own)
-    )
+@contextmanager
+def _database_of(source: str, member: MemberSettings, data_dir: DataDir) -> Iterator[Path | None]:
+    """Yield the file to restore, or None for no data, and ensure that a copy of it fits on the volume.
 
-
-def last_counted_revision(etcd: StandaloneEtcd) -> int:
-    """Return a revision up to which the data contains all increments. etcd's newest revision may be higher.
-
-    The key `ages` is included because it changes even while nothing is counted. Otherwise, a replica that has reloaded
-    its state since the last increment would appear to lack results, and a restore would begin a new count epoch.
+    A snapshot is downloaded first, and deleted afterwards.
     """
-    prefixes = ("n/", "w/", "c/", "ages")
-    revisions = [pair.mod_revision for prefix in prefixes for pair in etcd.read_prefix(prefix, newest=True)]
-    return max(revisions, default=0)
+    if not source:
+        yield None
+    elif source in (OWN_DATA, ASIDE_DATA):
+        database = database_in(data_dir.aside)
+        data_dir.make_space_for_restore(database.stat().st_size, may_remove_aside=False)
+        yield database
+    elif not member.backup_url:
+        raise DataOperationError(f"can't download {source}: there is no backup service (BACKUP_URL is not set)")
+    else:
+        file = data_dir.sibling("file")
+        with web.send(Request(f"{member.backup_url}/files/{source}"), _DOWNLOAD_TIMEOUT, member.identity) as response:
+            data_dir.make_space_for_restore(2 * (response.length or 0), may_remove_aside=True)
+            web.save(response, file)
+        yield file
+        file.unlink()
+
+
+def keep_receipts(etcd: StandaloneEtcd) -> None:
+    """Detach the receipts from their leases, which would expire while a long journal is replayed.
+
+    The recovery would then not notice if one of these replicas is missing.
+    """
+    etcd.put_all((pair.key.decode(), "") for pair in etcd.read_prefix("w/"))
+
+
+def merge_totals(etcd: StandaloneEtcd, totals: dict[str, int | None]) -> None:
+    """Raise each counter to its total in another history, if that is larger. Invalid totals stay as they are.
+
+    The totals that are not larger are removed from `totals`. A copy would not fit into the member's memory.
+    """
+    for pair in etcd.scan_prefix("n/"):
+        name, own = pair.key.decode(errors="replace").removeprefix("n/"), pair.value.strip()
+        if not own.isdigit() or (totals.get(name) or 0) <= int(own):
+            totals.pop(name, None)
+    etcd.put_all((f"n/{name}", str(total)) for name, total in totals.items() if total)
 
 
 def write_epoch(etcd: StandaloneEtcd, order: Begin, last_counted: int) -> None:

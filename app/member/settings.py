@@ -26,6 +26,9 @@ class MemberSettings:
     quota: int = variable(
         "QUOTA", whole_number(), "the maximum size of etcd's database in bytes (0, or not set: etcd's default)", "0"
     )
+    catch_up_entries: int = variable(
+        "CATCH_UP_ENTRIES", whole_number(1), "the Raft log entries to keep for slow members (default: 5000)", "5000"
+    )
     controller_url: str = variable(
         "CONTROLLER_URL", parse_url, "the controller's URL, like https://etcd-controller:8080"
     )

@@ -22,16 +22,25 @@ from member.journal import Changes
 from service import versions
 from service.tls import Identity
 
-# Timeouts and polling interval, in seconds. With the largest database, etcd takes minutes to start on a slow disk.
+# Timeouts and polling interval, in seconds. etcd starts only once it has indexed all keys, so it gets one more second
+# for each _MIN_BYTES_PER_SECOND of its database. That is a twelfth of its speed on a busy CPU.
 _START_TIMEOUT = 600.0
-_STOP_TIMEOUT = 10.0
+_MIN_BYTES_PER_SECOND = 500_000
 _REQUEST_TIMEOUT = 60.0
 _POLL_INTERVAL = 0.05
+
+# Seconds until a stopping etcd is killed. It saves its database ten times a second, but would also finish compacting
+# its index, which takes long and is of no use.
+_STOP_TIMEOUT = 2.0
 
 # Limits per transaction: the number of operations, and the total bytes of keys and values. Larger transactions take
 # longer, or etcd rejects them.
 _MAX_OPERATIONS = 1000
 _MAX_BYTES = 10_000_000
+
+# For each page of a range, etcd counts all keys up to the range's end. So a large range gets larger pages, not more.
+_MIN_PAGE_SIZE = 5000
+_MAX_PAGES = 32
 
 
 class DataOperationError(Exception):
@@ -50,7 +59,6 @@ class BadDataError(DataOperationError):
 class KeyValue:
     key: bytes
     value: bytes
-    mod_revision: int  # the revision in which the key was last modified
 
 
 class StandaloneEtcd:
@@ -60,6 +68,7 @@ class StandaloneEtcd:
     """
 
     def __init__(self, port: int, identity: Identity | None) -> None:
+        self.port = port
         self._etcdctl = ["etcdctl", f"--endpoints=127.0.0.1:{port}"]
         self._connection = HTTPConnection("127.0.0.1", port, timeout=_REQUEST_TIMEOUT)
         if identity is not None:
@@ -80,18 +89,20 @@ class StandaloneEtcd:
         """Return a key's value, or b"" if the key does not exist."""
         return next((pair.value for pair in self._read({"key": _encode(key)})), b"")
 
-    def read_prefix(self, prefix: str, *, newest: bool = False) -> list[KeyValue]:
-        """Return all keys with this prefix or, if `newest` is set, only the most recently modified key."""
-        return self._read(
-            _range(prefix) | ({"limit": 1, "sort_order": "DESCEND", "sort_target": "MOD"} if newest else {})
-        )
+    def read_prefix(self, prefix: str) -> list[KeyValue]:
+        """Return all keys with this prefix."""
+        return self._read(_range(prefix))
 
-    def scan_prefix(self, prefix: str, page_size: int) -> Iterator[KeyValue]:
+    def scan_prefix(self, prefix: str) -> Iterator[KeyValue]:
         """Yield all keys with this prefix. Only one page of keys is in memory at a time."""
-        request = _range(prefix) | {"limit": page_size}
+        count = int(self._call("kv/range", _range(prefix) | {"count_only": True}).get("count", 0))
+        request = _range(prefix) | {"limit": max(_MIN_PAGE_SIZE, count // _MAX_PAGES)}
         while page := self._read(request):
             yield from page
             request["key"] = base64.b64encode(page[-1].key + b"\0").decode()
+
+    def revision(self) -> int:
+        return int(self._call("maintenance/status", {})["header"]["revision"])
 
     def write(self, puts: Mapping[str, str], deleted_prefixes: Iterable[str] = ()) -> None:
         """Write keys, and delete all keys with the given prefixes, in one transaction."""
@@ -127,10 +138,7 @@ class StandaloneEtcd:
 
     def _read(self, range_request: Mapping[str, object]) -> list[KeyValue]:
         pairs = self._call("kv/range", range_request).get("kvs", [])
-        return [
-            KeyValue(base64.b64decode(one["key"]), base64.b64decode(one.get("value", "")), int(one["mod_revision"]))
-            for one in pairs
-        ]
+        return [KeyValue(base64.b64decode(one["key"]), base64.b64decode(one.get("value", ""))) for one in pairs]
 
     def _apply(self, changes: Changes) -> None:
         operations = [
@@ -153,24 +161,32 @@ class StandaloneEtcd:
 
 
 @contextmanager
-def run_standalone(data_dir: Path, first_member: FirstMember, identity: Identity | None) -> Iterator[StandaloneEtcd]:
+def run_standalone(
+    data_dir: Path, first_member: FirstMember, identity: Identity | None, memory_share: float = 1
+) -> Iterator[StandaloneEtcd]:
     """Run etcd on a data dir for the duration of the `with` block, with authentication disabled.
 
     If the data dir is empty, etcd creates a new cluster. `identity` is this process's TLS identity, or None without
-    TLS. Raises DataOperationError if etcd does not start.
+    TLS. etcd gets `memory_share` of this process's GOMEMLIMIT. Raises DataOperationError if etcd does not start.
     """
+    environment = dict(os.environ)
+    if environment.get("GOMEMLIMIT", "").isdigit():
+        environment["GOMEMLIMIT"] = str(int(int(environment["GOMEMLIMIT"]) * memory_share))
+        environment["GOGC"] = "400"  # within that limit, collect garbage less often, so that etcd starts sooner
+    timeout = _START_TIMEOUT + sum(file.stat().st_size for file in data_dir.rglob("db")) / _MIN_BYTES_PER_SECOND
     with (
         _reserved_port() as port,
         subprocess.Popen(
             command.standalone(data_dir, first_member, port, identity),
             stdin=subprocess.DEVNULL,
             stderr=subprocess.PIPE,
+            env=environment,
             encoding="utf-8",
         ) as process,
     ):
         try:
             etcd = StandaloneEtcd(port, identity)
-            _wait_until_started(process, etcd)
+            _wait_until_started(process, etcd, timeout)
             etcd.disarm()
             yield etcd
         finally:
@@ -218,8 +234,8 @@ def revision_of(database: Path) -> int:
     return int(json.loads(status)["revision"])
 
 
-def _wait_until_started(process: subprocess.Popen[str], etcd: StandaloneEtcd) -> None:
-    deadline = time.monotonic() + _START_TIMEOUT
+def _wait_until_started(process: subprocess.Popen[str], etcd: StandaloneEtcd, timeout: float) -> None:
+    deadline = time.monotonic() + timeout
     while True:
         try:
             etcd.disable_auth()
@@ -228,7 +244,7 @@ def _wait_until_started(process: subprocess.Popen[str], etcd: StandaloneEtcd) ->
                 assert process.stderr is not None
                 raise DataOperationError(_failure_text("etcd", process.returncode, process.stderr.read())) from None
             if time.monotonic() > deadline:
-                raise DataOperationError(f"etcd has not started within {_START_TIMEOUT:.0f} s: {error}") from None
+                raise DataOperationError(f"etcd has not started within {timeout:.0f} s: {error}") from None
             time.sleep(_POLL_INTERVAL)
         else:
             return

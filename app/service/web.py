@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+from collections.abc import Iterator
 from http.client import HTTPException, HTTPResponse
 from pathlib import Path
 from urllib.error import HTTPError
@@ -43,16 +44,25 @@ def response_body(request: Request, timeout: float, identity: Identity | None = 
         return _read(response)
 
 
-def download(url: str, path: Path, timeout: float, identity: Identity | None = None) -> None:
-    """Download a file, and compare its hash with the header X-Sha256, if there is one. Raises WebError and OSError."""
+def save(response: HTTPResponse, path: Path) -> None:
+    """Write a response's body to a file, and verify the header X-Sha256 if there is one. Raises WebError, OSError."""
     digest = hashlib.sha256()
-    with send(Request(url), timeout, identity) as response, path.open("wb") as file:
+    with path.open("wb") as file:
         while block := _read(response, _BLOCK_SIZE):
             file.write(block)
             digest.update(block)
     expected = response.headers.get("X-Sha256", digest.hexdigest())
     if digest.hexdigest() != expected:
-        raise WebError(f"damaged download of {url}: its sha256 is {digest.hexdigest()}, not {expected}")
+        raise WebError(f"damaged download of {response.url}: its sha256 is {digest.hexdigest()}, not {expected}")
+
+
+def read_lines(url: str, timeout: float, identity: Identity | None = None) -> Iterator[bytes]:
+    """Yield the complete lines of a response's body as they arrive, without line feeds. Raises WebError."""
+    with send(Request(url), timeout, identity) as response:
+        partial_line = b""
+        while block := _read(response, _BLOCK_SIZE):
+            *lines, partial_line = (partial_line + block).split(b"\n")
+            yield from lines
 
 
 def _read(response: HTTPResponse, size: int | None = None) -> bytes:

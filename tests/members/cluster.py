@@ -16,7 +16,7 @@ from etcd.endpoints import Endpoint
 from etcd.member import MemberClient
 from member.command import FirstMember, restore
 from member.messages import Begin
-from member.seeding import last_counted_revision, write_epoch
+from member.seeding import write_epoch
 from member.standalone_etcd import run, run_standalone
 from service.epochs import REVISION_BUMP
 from tests import waiting
@@ -127,7 +127,7 @@ class Cluster:
         founder = FirstMember("alone", "http://localhost:2380", "alone")
         run(restore(snapshot, data_dir, founder, 0))
         with run_standalone(data_dir, founder, None) as etcd:
-            write_epoch(etcd, Begin(epoch, "", "", epoch - 1, 0), last_counted_revision(etcd))
+            write_epoch(etcd, Begin(epoch, "", "", epoch - 1, 0), etcd.revision())
             etcd.save_snapshot(seeded_snapshot)
         shutil.rmtree(data_dir)
         token = f"--initial-cluster-token={uuid.uuid4()}"

@@ -3,12 +3,17 @@
 import socket
 
 import pytest
+from aetcd.rpc import TxnRequest
 
+from etcd.endpoints import Endpoint
+from etcd.member import MemberClient
+from etcd.operations import put
 from member import command, journal
 from member.command import FirstMember, restore, standalone
 from member.data_dir import database_in
-from member.seeding import last_counted_revision, migrate_format_1
+from member.seeding import keep_receipts, merge_totals, migrate_format_1
 from member.standalone_etcd import run, run_standalone
+from tests.members.cluster import TIMEOUT
 
 FIRST_MEMBER = FirstMember("backup", "http://localhost:2380", "backup")
 
@@ -42,9 +47,21 @@ def test_unused_format_1_counter_gets_no_total(programs_on_path, tmp_path, shard
         assert (etcd.read("n/"), etcd.read("epoch")) == (total, b"1 1 00")
 
 
-def test_idle_data_are_complete_up_to_their_ages(programs_on_path, tmp_path):
+def test_receipts_outlast_their_leases(programs_on_path, tmp_path):
+    with (
+        run_standalone(tmp_path / "data", FIRST_MEMBER, None) as etcd,
+        MemberClient(Endpoint("127.0.0.1", etcd.port), timeout=TIMEOUT) as client,
+    ):
+        lease = client.grant_lease(600)
+        client.transact(TxnRequest(success=[put(b"w/idle", b"", lease)]))
+        keep_receipts(etcd)
+        client.revoke_lease(lease)
+        assert [pair.key for pair in etcd.read_prefix("w/")] == [b"w/idle"]
+
+
+def test_merge_raises_only_smaller_totals(programs_on_path, tmp_path, monkeypatch):
+    monkeypatch.setattr("member.standalone_etcd._MIN_PAGE_SIZE", 2)
     with run_standalone(tmp_path / "data", FIRST_MEMBER, None) as etcd:
-        etcd.write({"n/": "5"})
-        last_increment = last_counted_revision(etcd)
-        etcd.write({"ages": "0"})
-        assert last_counted_revision(etcd) == last_increment + 1
+        etcd.write({"n/ahead": "9", "n/behind": "1", "n/invalid": "x", "n/own": "2"})
+        merge_totals(etcd, {"ahead": 5, "behind": 5, "invalid": 5, "new": 5, "own": None})
+        assert [pair.value for pair in etcd.scan_prefix("n/")] == [b"9", b"5", b"x", b"5", b"2"]

@@ -316,6 +316,17 @@ def test_seed_without_data_is_restarted_before_another_begins():
     assert decide_on(restarted, new_record).orders == {0: Begin(6, "token", "new", 4, 2 * REVISION_BUMP)}
 
 
+def test_seed_without_space_waits_until_source_changes():
+    request = ManualRequest("a-1", RequestKind.SNAPSHOT, "upload")
+    withdrawn = replace(RECORD, epoch=5, voters=frozenset({0}), seed_pod_uid="a")
+    requested = replace(withdrawn, request=request, progress=RequestProgress("a-1", "holding", 4))
+    members = {0: waiting(0, no_space_for="upload"), 1: waiting(1)}
+    decision = decide_on(members, requested)
+    assert (decision.has_effects, decision.is_urgent) == (False, True)
+    assert "the volume of etcd-0 has too little free space" in decision.message
+    assert decide_on(members, withdrawn).actions == (DeletePod(0, "a"),)
+
+
 def test_empty_epoch_begins_only_if_nobody_has_data():
     without_data = {member: waiting(member) for member in range(3)}
     assert decide_on(without_data, Record(), backup=BackupFacts()).orders == {0: Begin(1, "token", "", 0, 0)}

@@ -2,6 +2,7 @@ import errno
 import json
 import os
 import shutil
+from contextlib import nullcontext
 from unittest.mock import Mock
 
 import pytest
@@ -75,6 +76,16 @@ def test_leftovers_of_killed_member_are_removed(data_dir):
     data_dir.sibling("saved").touch()
     data_dir.remove_leftovers()
     assert [path.name for path in data_dir.path.parent.iterdir()] == ["data"]
+
+
+@pytest.mark.parametrize(("size", "is_kept", "fits"), [(100, True, True), (250, False, True), (400, True, False)])
+def test_old_data_are_removed_only_if_that_helps(data_dir, monkeypatch, size, is_kept, fits):
+    fill_data_dir(data_dir.aside, 1)
+    os.truncate(data_dir.aside / "marker", 100_000_000)
+    monkeypatch.setattr(data_dir, "free_bytes", lambda: 300_000_000)
+    with nullcontext() if fits else pytest.raises(OSError, match="needs 503 MiB, but only 381 are free"):
+        data_dir.make_space_for_restore(size * 1_000_000, may_remove_aside=True)
+    assert data_dir.aside.exists() == is_kept
 
 
 def test_unreadable_data_are_not_reported_missing(data_dir, monkeypatch):

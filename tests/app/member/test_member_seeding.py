@@ -11,6 +11,7 @@ from member.messages import OWN_DATA, Begin
 from member.settings import MemberSettings
 from member.standalone_etcd import DataOperationError
 from service.environment import parse_environment
+from service.web import WebError
 from tests.app.environments import MEMBER
 from tests.app.fake_http_server import Answer
 from tests.app.member import etcd_calls
@@ -20,6 +21,7 @@ from tests.app.member.data_dirs import fill_data_dir
 @pytest.mark.parametrize("back", [False, True])
 def test_journal_is_replayed_unless_count_goes_back(server, tmp_path, monkeypatch, back):
     etcd = Mock(**{"read_prefix.return_value": [], "read.return_value": b"", "replay_journal.return_value": 9})
+    etcd.revision.return_value = 5
     monkeypatch.setattr(seeding, "run", lambda _: None)
     monkeypatch.setattr(seeding, "run_standalone", contextmanager(lambda *_: iter([etcd])))
     server.answers |= {"GET /files/a": Answer(b"database"), "GET /journals/a": Answer(journal.encode(9, {}))}
@@ -59,19 +61,13 @@ def test_count_epoch_changes_if_unknown_or_going_back(monkeypatch, stored, back,
 
 def test_unreadable_journal_prevents_new_epoch(server, tmp_path, monkeypatch):
     """Otherwise the increments since the snapshot would be lost."""
-    server.answers |= {"GET /files/a": Answer(b"database"), "GET /journals/a": Answer(journal.encode(9, {}))}
+    server.answers |= {"GET /files/a": Answer(b"database"), "GET /journals/a": Answer(status=503)}
     member = parse_environment(MemberSettings, MEMBER | {"BACKUP_URL": server.url, "DATA_DIR": str(tmp_path / "data")})
-    data_dir = DataDir(member.data_dir)
-
-    def break_journal(_):
-        downloaded = data_dir.sibling("journal")
-        downloaded.unlink()
-        downloaded.symlink_to(downloaded)
-
-    monkeypatch.setattr(seeding, "run", break_journal)
-    monkeypatch.setattr(seeding, "run_standalone", lambda *_: nullcontext(MagicMock()))
-    with pytest.raises(OSError, match="symbolic links"):
-        seeding.begin_epoch(member, data_dir, Begin(2, "token", "a", 1, 0))
+    monkeypatch.setattr(seeding, "run", lambda _: None)
+    monkeypatch.setattr(seeding, "run_standalone", lambda *_: nullcontext(MagicMock(replay_journal=list)))
+    with pytest.raises(WebError, match="journals/a answers 503"):
+        seeding.begin_epoch(member, DataDir(member.data_dir), Begin(2, "token", "a", 1, 0))
+    assert not member.data_dir.exists()
 
 
 @pytest.mark.parametrize("script", ["kill -9 $$", "exit 1"], ids=["out of memory", "port is taken"])
@@ -86,4 +82,5 @@ def test_failed_start_of_etcd_leaves_data_usable(install, tmp_path, script):
     database.touch()
     with pytest.raises(DataOperationError):
         seeding.begin_epoch(member, DataDir(member.data_dir), Begin(2, "token", OWN_DATA, 1, 0))
-    assert (epoch_of(member.data_dir), revision_in(member.data_dir)) == (1, 7)
+    aside = DataDir(member.data_dir).aside
+    assert (epoch_of(aside), revision_in(aside)) == (1, 7)

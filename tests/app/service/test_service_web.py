@@ -1,3 +1,5 @@
+from urllib.request import Request
+
 import pytest
 
 from service import web
@@ -19,17 +21,28 @@ def test_error_says_why_call_failed(server, answer, reason):
         web.call(f"{server.url}/a", 60)
 
 
+def download(url, path):
+    with web.send(Request(url), 60) as response:
+        web.save(response, path)
+
+
+def test_lines_are_joined_across_blocks(server, monkeypatch):
+    monkeypatch.setattr(web, "_BLOCK_SIZE", 3)
+    server.answers["GET /a"] = Answer(b"first\nsecond\ntorn")
+    assert [*web.read_lines(f"{server.url}/a", 60)] == [b"first", b"second"]
+
+
 def test_download_ignores_proxy_from_environment(server, tmp_path, unused_port, monkeypatch):
     monkeypatch.setenv("http_proxy", f"http://127.0.0.1:{unused_port}")
     server.answers["GET /a"] = Answer(b"text" * 1000)
-    web.download(f"{server.url}/a", tmp_path / "file", 60)
+    download(f"{server.url}/a", tmp_path / "file")
     assert (tmp_path / "file").read_bytes() == b"text" * 1000
 
 
 def test_corrupt_download_is_rejected(server, tmp_path):
     server.answers["GET /a"] = Answer(b"text", sha256="another")
     with pytest.raises(WebError, match="damaged download"):
-        web.download(f"{server.url}/a", tmp_path / "file", 60)
+        download(f"{server.url}/a", tmp_path / "file")
 
 
 def test_server_with_wrong_certificate_gets_no_request(identities):

@@ -34,10 +34,12 @@ from controller.members import Members
 from controller.metrics import Metrics
 from controller.record import Record, parse_record
 from controller.waiting_members import WaitingMembers
+from ha_counter.config.sizing import quota
 from service.web import WebError, call
 
 MAX_MEMBERS = 5
 NAMESPACE = "shop"
+VOLUME_SIZE = 1 << 30
 
 _BRIDGE = "br0"
 _HOST = "10.99.0.1"
@@ -117,18 +119,18 @@ class Pod:
 class FakeKubernetes:
     """A fake of the API server, the StatefulSet controller and the kubelets. See `controller.kubernetes_api`.
 
-    `volume_size`: the size of each new volume in bytes, or 0 for no limit.
+    `volume_size`: the size of each new volume in bytes. Volumes are ext4 file systems, as on a cloud's disks.
     `extra_environment`: additional environment variables for all members' containers, which apply from their next
     start.
     """
 
     namespace = NAMESPACE
 
-    def __init__(self, folder, size):
+    def __init__(self, folder, size, volume_size):
         self.replicas = self.members_wanted = size
         self.record, self.version, self.scale_version = Record(), 1, 1
         self.pods, self.volumes = {}, {}
-        self.extra_environment, self.volume_size = {}, 0
+        self.extra_environment, self.volume_size = {"QUOTA": str(quota(volume_size))}, volume_size
         self.lock = threading.RLock()
         self.folder, self._numbers = folder, itertools.count(1)
         threading.Thread(target=self._reconcile, daemon=True).start()
@@ -206,8 +208,11 @@ class FakeKubernetes:
     def _make_volume(self, member):
         folder = self.folder / f"volume-{member}-{next(self._numbers)}"
         folder.mkdir()
-        if self.volume_size:
-            _run("mount", "-t", "tmpfs", "-o", f"size={self.volume_size}", "tmpfs", str(folder))
+        image = folder.with_suffix(".img")
+        _run("truncate", f"--size={self.volume_size}", str(image))
+        _run("mkfs.ext4", "-q", "-m0", "-b4096", str(image))  # storage drivers reserve no blocks for root, either
+        _run("mount", "-o", "loop", str(image), str(folder))
+        image.unlink()  # the kernel frees the file and its loop device when the volume is unmounted
         return folder
 
     def _remove_volume(self, member):
@@ -279,7 +284,7 @@ class FakeKubernetes:
             _end(pod, kill=True)
             pod.is_on_lost_node = True
             if not keeps_volume:
-                shutil.rmtree(pod.volume)
+                shutil.rmtree(pod.data_dir)
 
     def return_node(self, member):
         """Have a lost node return with its volume."""
@@ -298,11 +303,11 @@ def unpack_format(data_format, folder, only=""):
 class Deployment:
     """Members, a controller and a backup service, which run until this process exits."""
 
-    def __init__(self, folder, data_format="", **backup_variables):
+    def __init__(self, folder, data_format="", volume_size=VOLUME_SIZE, **backup_variables):
         """`data_format`: the number of an archive in `formats`, with volumes and the record of an earlier release."""
         self.backup_variables = backup_variables
         self.folder, self._data_format = folder, data_format
-        self.kubernetes = FakeKubernetes(folder, 0 if data_format else 3)
+        self.kubernetes = FakeKubernetes(folder, 0 if data_format else 3, volume_size)
         if data_format:
             unpack_format(data_format, folder)
             self.kubernetes.record = parse_record(json.loads((folder / "record.json").read_text()))

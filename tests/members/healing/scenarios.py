@@ -26,7 +26,8 @@ from etcd.member import MemberClient
 from member.data_dir import database_in
 from tests.members.cluster import wait_until
 from tests.members.healing.bucket_scenarios import BUCKET_SCENARIOS
-from tests.members.healing.deployment import PROGRAMS, Deployment, isolate
+from tests.members.healing.deployment import PROGRAMS, VOLUME_SIZE, Deployment, isolate
+from tests.members.healing.space_scenarios import SPACE_SCENARIOS
 from tests.members.healing.steps import (
     ENDPOINTS,
     assert_equal_data,
@@ -35,6 +36,7 @@ from tests.members.healing.steps import (
     counting,
     data_epoch_of,
     epoch_of,
+    fill_volume,
     has_leader,
     is_leader,
     is_running,
@@ -295,12 +297,10 @@ def full_volumes(deployment, rng):
     """The volumes of a quorum are full. Counting stops until there is space again, and no data are dropped."""
     kubernetes, members = deployment.kubernetes, rng.sample(range(3), 2)
     with counting() as clients:
-        kubernetes.volume_size = 200 << 20  # etcd needs two segments of its Raft log, of 64 MB each, and its database
-        for member in members:
-            lose_volumes(deployment, member)
-            wait_until_healthy(deployment)
         member_ids = [member_id_of(member) for member in members]
-        files = [_fill(kubernetes.pods[member].volume) for member in members]
+        files = []
+        for member in members:  # a running etcd would need its next Raft log segment only after 64 MB
+            kubernetes.kill(member, lambda data_dir: files.append(fill_volume(data_dir.parent)))
         wait_until(lambda: deployment.controller_message().count("its volume is full") == 2, "it names both")
         for file in files:
             file.unlink()
@@ -308,19 +308,6 @@ def full_volumes(deployment, rng):
         wait_until_healthy(deployment)
         assert [member_id_of(member) for member in members] == member_ids
         assert_equal_data()
-
-
-def _fill(volume):
-    path = volume / "somebody else's"
-    with path.open("wb", buffering=0) as file:
-        size = 1 << 20
-        while size:
-            try:
-                file.write(bytes(size))
-            except OSError:
-                size //= 2
-        os.fsync(file.fileno())
-    return path
 
 
 def full_database(deployment, rng):
@@ -494,6 +481,7 @@ SCENARIOS = {
         changed_etcd_version,
         undone_update,
         undone_update_without_member,
+        *SPACE_SCENARIOS,
         *BUCKET_SCENARIOS,
     )
 }
@@ -514,10 +502,11 @@ def main():
     folder = Path(tempfile.mkdtemp(prefix="healing-"))
     isolate(arguments.programs, folder)
     _, _, data_format = arguments.scenario.partition("format_")
-    deployment = Deployment(folder, data_format)
+    scenario = SCENARIOS[arguments.scenario]
+    deployment = Deployment(folder, data_format, SPACE_SCENARIOS.get(scenario, VOLUME_SIZE))
     wait_until_healthy(deployment)
     try:
-        SCENARIOS[arguments.scenario](deployment, random.Random(arguments.seed))
+        scenario(deployment, random.Random(arguments.seed))
     except AssertionError:
         print(f"the controller's last decision: {deployment.controller_message()}", file=sys.stderr)
         raise

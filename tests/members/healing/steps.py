@@ -1,5 +1,6 @@
 """Steps that the scenarios share: they count in the background, wait for states, and make manual requests."""
 
+import os
 import shutil
 import socket
 import time
@@ -93,6 +94,14 @@ def count_each(**increments: int) -> tuple[dict[str, int], int]:
 def lose_volumes(deployment: Deployment, *members: int) -> None:
     for member in members:
         deployment.kubernetes.lose_volume(member)
+
+
+def fill_volume(volume: Path, free: int = 0) -> Path:
+    """Create a file that leaves this many bytes free, and return its path."""
+    path = volume / "somebody else's"
+    with path.open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(volume).free - free)
+    return path
 
 
 def lose_all_data(deployment: Deployment) -> None:

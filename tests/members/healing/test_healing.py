@@ -26,6 +26,8 @@ _ALWAYS = (
     "restored_volumes",
     "changed_total",
     "changed_etcd_version",
+    "full_512_mebibytes",
+    "restore_without_space",
     "format_1",
     "format_2",
     "stored_bucket",
