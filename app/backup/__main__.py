@@ -11,7 +11,7 @@ from backup import commands
 from backup.api import create_app
 from backup.metrics import Metrics
 from backup.service import Backup
-from backup.settings import Settings
+from backup.settings import MAX_DATABASE_BYTES, Settings
 from etcd.endpoints import read_settings
 from service import logs, program
 from service.environment import SettingsError, new_parser
@@ -20,7 +20,9 @@ from service.tls import CONTROLLER_ROLE, MEMBER_ROLE
 # Most requests return immediately. If the NFS server is lost, requests that use the volume end within ten seconds.
 _THREADS = 24
 
-_MAX_BODY_BYTES = 8 * 1024**3  # the largest database that etcd recommends
+# A file that is too large gets an explanation, but only once it is in the scratch folder. That has space for twelve of
+# the largest files, and Kubernetes would evict the pod if it overflowed.
+_MAX_BODY_FACTOR = 8
 
 
 def main() -> int:
@@ -52,7 +54,7 @@ def main() -> int:
         metrics.registry,
         backup.summary.status,
         threads=_THREADS,
-        max_request_body_size=_MAX_BODY_BYTES,
+        max_request_body_size=min(_MAX_BODY_FACTOR * settings.max_upload_bytes, MAX_DATABASE_BYTES),
     )
     return 0
 

@@ -82,6 +82,12 @@ class Files(Resource):
     """`PUT /files` receives a snapshot that was taken elsewhere."""
 
     def on_put(self, request: falcon.Request, response: falcon.Response) -> None:
+        size, max_size = request.content_length or 0, self._backup.max_upload_bytes
+        if size > max_size:
+            raise falcon.HTTPContentTooLarge(
+                description=f"the file has {size:,} bytes, but the members' volumes can restore at most {max_size:,}. "
+                "First give this deployment the etcdStorage and etcdMemoryLimit of the one that the file is from"
+            )
         body = iter(lambda: request.bounded_stream.read(_BLOCK_BYTES), b"")
         response.media, response.status = self._backup.summary.describe(self._backup.upload(body)), falcon.HTTP_201
 

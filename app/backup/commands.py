@@ -15,8 +15,9 @@ _FIELDS = ("name", "time", "reason", "revision", "count", "named_counters", "nam
 _COLUMN_TITLES = {"named_counters": "named counters", "named_sum": "their sum", "log": "log after it"}
 _NUMERIC_FIELDS = ("revision", "count", "named_counters", "named_sum", "size")
 
-# Request timeout, in seconds. The slowest requests start a temporary etcd from a large snapshot.
-TIMEOUT = 600.0
+# Request timeout, in seconds. The slowest requests start a temporary etcd from a snapshot, which takes a quarter of an
+# hour with the largest capacity and a busy CPU.
+TIMEOUT = 1800.0
 
 # The number of bytes to download per request when reading an exported file.
 _PIECE = 4 << 20

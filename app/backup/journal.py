@@ -34,11 +34,12 @@ class Journal:
         start_revision: The journal has all changes after this revision.
         revision: The newest revision that was written.
         synced_revision: The newest revision that is on the disk.
+        file_size: The bytes in the current file.
     """
 
     def __init__(self, folder: Path, backlog: Backlog | None = None) -> None:
         """Store the journal in `folder`. If `backlog` is given, each line is also added to it."""
-        self.cluster = self.start_revision = self.revision = self.synced_revision = 0
+        self.cluster = self.start_revision = self.revision = self.synced_revision = self.file_size = 0
         self._folder = folder
         self._backlog = backlog
         self._file: BinaryIO | None = None
@@ -58,7 +59,7 @@ class Journal:
             if file is not None:
                 _sync(file)
                 file.close()
-            self._file = None
+            self._file, self.file_size = None, 0
 
     def write(self, revision: int, events: Iterable[Event]) -> None:
         """Append a revision's changes. Blocks while the volume hangs."""
@@ -68,7 +69,7 @@ class Journal:
                 raise OSError("the journal was interrupted, and a new one has not begun yet")
             if file is None:
                 file = self._file = (self._folder / _new_name(self.cluster, self.revision)).open("xb")
-            file.write(content)
+            self.file_size += file.write(content)
             if self._backlog is not None:
                 self._backlog.add(revision, content)
             self.revision = revision
@@ -103,7 +104,7 @@ class Journal:
             try:
                 yield self._file
             except OSError:
-                self.cluster, self._file = 0, None
+                self.cluster, self._file, self.file_size = 0, None, 0
                 raise
 
 

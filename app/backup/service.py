@@ -5,7 +5,7 @@ import shutil
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from datetime import timedelta
 from itertools import starmap
 from pathlib import Path
@@ -37,6 +37,9 @@ CLEANUP_INTERVAL = 60.0
 # The journal is kept for this many of the newest snapshots, because one of them may turn out to be damaged.
 _SNAPSHOTS_WITH_JOURNAL = 3
 
+# A journal of fewer bytes is no reason for an early snapshot. It takes seconds to replay.
+_MIN_LONG_JOURNAL = 16 << 20
+
 # If the newest snapshot is older than this when an upload to the bucket is due, take a new snapshot first.
 _MAX_AGE_FOR_BUCKET = timedelta(minutes=10)
 
@@ -48,6 +51,7 @@ class Backup:
 
     Attributes:
         exported: The path of the last exported file, by the file's name.
+        max_upload_bytes: The size of the largest file that a member can restore.
         summary: The state of snapshots and journal.
     """
 
@@ -64,6 +68,7 @@ class Backup:
         self._stopping = threading.Event()
         settings.scratch_dir.mkdir(parents=True, exist_ok=True)
         self.exported: Mapping[str, Path] = {}
+        self.max_upload_bytes = settings.max_upload_bytes
         self._offsite: Offsite | None = None
         if backlog is not None:
             self._offsite = Offsite(
@@ -116,9 +121,8 @@ class Backup:
     def take_snapshot(self, reason: str) -> Snapshot:
         """Take a snapshot, and return it once it is saved and verified."""
         self._require_loaded()
-        local = self._settings.scratch_dir / "taken.db"
         try:
-            with self._write_lock:
+            with self._write_lock, self._scratch_file() as local:
                 # Start a new journal file, so that the earlier files can be deleted once they are no longer needed.
                 self._journal.rotate()
                 content = member_snapshot.download(self._settings.etcd_endpoints, local)
@@ -213,15 +217,23 @@ class Backup:
         Raises DataOperationError if etcd can't start from it, and OSError.
         """
         self._require_loaded()
-        local = self._settings.scratch_dir / "uploaded.db"
         try:
-            with self._write_lock:
+            with self._write_lock, self._scratch_file() as local:
                 member_snapshot.write_verified(parts, local)
                 content = import_export.verify(local, self._settings.scratch_dir, self._settings.identity)
                 return self._snapshots.add(local, "upload", content)
         except DataOperationError:
             self._metrics.failures.labels("upload").inc()
             raise
+
+    @contextmanager
+    def _scratch_file(self) -> Iterator[Path]:
+        """Yield a path for a new snapshot, and delete the file afterwards. The caller must hold the write lock."""
+        path = self._settings.scratch_dir / "new.db"
+        try:
+            yield path
+        finally:
+            path.unlink(missing_ok=True)
 
     def _recent_snapshot(self, backlog: Backlog) -> Snapshot | None:
         """Return a recent, verified snapshot from which the backlog continues, taking a new snapshot if necessary.
@@ -254,7 +266,8 @@ class Backup:
             # If the journal has no base snapshot, take one immediately. Each attempt reads all of etcd's data, so after
             # a failure, wait before retrying for the same reason.
             reason = self._snapshot_reason() or "schedule"
-            if time.monotonic() >= next_snapshot or reason not in ("schedule", failed_reason):
+            is_due = time.monotonic() >= next_snapshot or self._is_journal_long()
+            if is_due or reason not in ("schedule", failed_reason):
                 next_snapshot, failed_reason = time.monotonic() + CLEANUP_INTERVAL, reason
                 with suppress(SnapshotError):  # `take_snapshot` has already logged the error
                     self.take_snapshot(reason)
@@ -281,6 +294,14 @@ class Backup:
         if not cluster or (snapshot_revisions and snapshot_revisions[-1] >= start_revision):
             return ""
         return "log" if snapshot_revisions else "epoch"
+
+    def _is_journal_long(self) -> bool:
+        """Return whether the journal has outgrown the last snapshot.
+
+        Replaying it would make a restore slow, and its revisions could overflow the members' volumes.
+        """
+        newest = self._snapshots.newest()
+        return newest is not None and self._journal.file_size > max(newest.size // 4, _MIN_LONG_JOURNAL)
 
     def _verify_next(self) -> None:
         """Verify one snapshot from before this process started. Verifying all of them at once would take a minute."""

@@ -11,6 +11,8 @@ from service.environment import SettingsError, parse_folder, variable, whole_num
 
 _MAX_INTERVAL = 24 * 60 * 60
 
+MAX_DATABASE_BYTES = 8 * 1024**3  # the largest database that etcd recommends
+
 _SERVER_URL = r"https?://([-\w.]+|\[[0-9a-fA-F:]+\])(:[0-9]+)?"
 _STACK = r"[-\w.]+/[-\w.]+"
 
@@ -52,6 +54,12 @@ class Settings(EtcdSettings):
         whole_number(1, _MAX_INTERVAL),
         f"seconds between two snapshots, 1 to {_MAX_INTERVAL} (default: 300)",
         "300",
+    )
+    max_upload_bytes: int = variable(
+        "MAX_UPLOAD_BYTES",
+        whole_number(1),
+        f"the size of the largest file that a member can restore (default: {MAX_DATABASE_BYTES})",
+        str(MAX_DATABASE_BYTES),
     )
     offsite_url: str = variable(
         "OFFSITE_URL", _matching(r"s3://[-\w.]+(/[^/\s]+)*"), "like s3://BUCKET/PREFIX (no bucket if not set)", ""

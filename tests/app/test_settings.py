@@ -23,6 +23,7 @@ def test_unset_variables_have_defaults():
         "snapshots_dir": Path("/snapshots"),
         "scratch_dir": Path("/scratch"),
         "snapshot_interval": 300,
+        "max_upload_bytes": 8 << 30,
         "offsite_region": "us-east-1",
         "offsite_read_only": False,
         **{f"offsite_{name}": "" for name in ("url", "endpoint", "authority", "owner", "former_owner")},

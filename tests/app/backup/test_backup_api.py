@@ -17,6 +17,13 @@ from member.standalone_etcd import BadDataError, DataOperationError
     ],
 )
 def test_only_damaged_upload_returns_422(error, status, description):
-    backup = Mock(**{"upload.side_effect": error})
+    backup = Mock(max_upload_bytes=10, **{"upload.side_effect": error})
     response = testing.TestClient(create_app(backup)).simulate_put("/files", body=b"a snapshot")
     assert (response.status_code, response.json["description"]) == (status, description)
+
+
+def test_file_that_members_cannot_restore_is_rejected():
+    backup = Mock(max_upload_bytes=9)
+    response = testing.TestClient(create_app(backup)).simulate_put("/files", body=b"a snapshot")
+    assert (response.status_code, backup.upload.called) == (413, False)
+    assert "has 10 bytes, but the members' volumes can restore at most 9" in response.json["description"]

@@ -45,6 +45,9 @@ class Member:
     def transact(self, request):
         return self._store.transact(request)
 
+    def scan(self, request):
+        return self._store.scan(request)
+
     def watch(self, start, cluster):
         return Watch(self._store, start, cluster)
 
@@ -272,3 +275,14 @@ def test_journal_without_base_snapshot_is_a_problem(start, monkeypatch):
     client = start()
     wait_until(lambda: journal_status(client)["problem"] == "an alarm is active")
     assert journal_status(client)["lag_seconds"] is None
+
+
+def test_long_journal_causes_one_early_snapshot(client, store, wait_for_passes, monkeypatch):
+    monkeypatch.setattr(service, "_MIN_LONG_JOURNAL", 1000)
+    store.put(b"n/", b"1")
+    wait_for_passes()
+    assert snapshot_reasons(client) == ["epoch"]
+    store.put(b"n/", b"1" * 1000)
+    wait_until(lambda: len(listed_snapshots(client)) == 2)
+    wait_for_passes()
+    assert snapshot_reasons(client) == ["epoch", "schedule"]

@@ -15,6 +15,8 @@ def snapshot(name, count):
 class FakeBackup:
     """Stands in for `backup.service.Backup`."""
 
+    max_upload_bytes = 1 << 30
+
     def __init__(self, folder):
         self.exported = {"export-1": folder / "exported"}
         self.exported["export-1"].write_bytes(CONTENT)
