@@ -226,7 +226,7 @@ def restore(
 @_yes
 @_with_deployment(changes=True)
 def replace_member(deployment: "Deployment", member: int, yes: bool) -> None:
-    """Replace an etcd member that is permanently lost.
+    """Replace an etcd member that is permanently lost, or needs another volume.
 
     N is the member's number, such as 1 for the pod etcd-1. Asks for confirmation first.
     """

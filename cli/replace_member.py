@@ -19,8 +19,9 @@ def replace(deployment: Deployment, member: int, yes: bool) -> None:
     if request is None:
         confirm(
             f"This replaces etcd-{member} in {deployment.location}, and deletes its pod and its volume claim. Do this "
-            "only if its node or volume is permanently lost. If the other members have no quorum, a new epoch begins "
-            "with the newest data that they or the backup service have, and data that only this member has are lost.",
+            "only if its node or volume is permanently lost, or if it needs another volume and all members are ready. "
+            "If the other members have no quorum, a new epoch begins with the newest data that they or the backup "
+            "service have, and data that only this member has are lost.",
             yes,
         )
         request = cluster_record.write_request(kube, namespace, ManualRequest("", RequestKind.REPLACE, member=member))

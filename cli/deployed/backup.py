@@ -4,12 +4,14 @@ from functools import partial
 
 from backup import commands
 from backup.commands import TIMEOUT, Call
+from ha_counter.config.sizing import STARTS_PER_RESTORE, restore_seconds
 from ha_counter.errors import CommandError
 from ha_counter.kube.objects import stateful_set
 from tools.kube.kube import Kube
 from tools.kube.pod_http import call_workload
 
-# Timeout for the final snapshot, in seconds. After it, `make down` continues without the snapshot.
+# Timeout for the final snapshot, in seconds, plus the time that a member needs to read its data. After it, `make down`
+# continues without the snapshot.
 _LAST_SNAPSHOT_TIMEOUT = 60.0
 
 
@@ -23,10 +25,12 @@ def take_last_snapshot(kube: Kube, namespace: str) -> bool:
 
     Return whether the snapshot was taken.
     """
-    if kube.get(stateful_set(namespace)) is None:
+    members = kube.get(stateful_set(namespace))
+    if members is None:
         return False
+    timeout = _LAST_SNAPSHOT_TIMEOUT + restore_seconds(members) / STARTS_PER_RESTORE
     try:
-        snapshot = commands.take_snapshot(backup_client(kube, namespace, _LAST_SNAPSHOT_TIMEOUT), "down")
+        snapshot = commands.take_snapshot(backup_client(kube, namespace, timeout), "down")
     except CommandError as error:
         print(f"warning: no snapshot of the current data was taken: {error}")
         return False

@@ -12,6 +12,7 @@ from typing import Any
 
 from cli.deployment import Deployment
 from controller.record import ManualRequest, Record, RecordError, RequestKind, encode_request, parse_record
+from ha_counter.config.sizing import restore_seconds
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Object, describe
 from ha_counter.kube.objects import members_config, record_object, stateful_set
@@ -99,9 +100,10 @@ def wait_until_healthy(
 ) -> None:
     """Wait until the members are healthy, and `condition` returns True. Show the controller's status meanwhile.
 
-    Raises CommandError if the request is withdrawn or replaced, or after `TIMEOUT` seconds.
+    Raises CommandError if the request is withdrawn or replaced, or after a timeout that grows with the capacity.
     """
-    title, deadline = "all members vote", time.monotonic() + TIMEOUT
+    timeout = TIMEOUT + restore_seconds(deployment.kube.get(stateful_set(deployment.namespace)))
+    title, deadline = "all members vote", time.monotonic() + timeout
     with Steps([title]).shown() as steps, steps.step(title) as report:
         while not (_is_healthy(deployment.kube, deployment.namespace, request) and condition()):
             try:
@@ -110,7 +112,7 @@ def wait_until_healthy(
                 status = str(error)
             if time.monotonic() > deadline:
                 raise CommandError(
-                    f"timed out after {TIMEOUT:.0f} s, but the operation continues. The controller says: {status}"
+                    f"timed out after {timeout:.0f} s, but the operation continues. The controller says: {status}"
                 )
             report(status)
             time.sleep(POLL_INTERVAL)

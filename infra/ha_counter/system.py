@@ -5,7 +5,7 @@ from weakref import WeakSet
 
 import pulumi
 
-from ha_counter.checks.inspection import inspect_cluster, warn_about_placement
+from ha_counter.checks.inspection import inspect_cluster, warn_about_placement, warn_about_sizes
 from ha_counter.checks.watcher import watch
 from ha_counter.config.args import HaCounterArgs
 from ha_counter.config.exposure import warn_about_exposure
@@ -18,7 +18,7 @@ from ha_counter.resources.controller import Controller
 from ha_counter.resources.counter import Counter
 from ha_counter.resources.endpoints import Endpoints
 from ha_counter.resources.etcd import EtcdCluster
-from ha_counter.resources.fixed_settings import verified_context
+from ha_counter.resources.fixed_settings import first_values
 from ha_counter.resources.images import Images, make_pull_secrets
 from ha_counter.resources.monitoring import Monitoring
 from ha_counter.resources.namespaces import make_namespace
@@ -26,16 +26,20 @@ from ha_counter.resources.network_policies import NetworkPolicies
 from ha_counter.resources.nfs import NfsServer, NfsVolume
 from ha_counter.resources.providers import make_provider
 from ha_counter.resources.shared import SharedArgs
+from ha_counter.resources.volume_growth import grow_volumes, warn_about_growth
 
 
 def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[str, Any]:
     """Declare all parts in dependency order, and return the stack's outputs."""
     resolved(settings, warn_about_exposure)
+    resolved(settings, warn_about_sizes)
     # The inspection's result is not secret, even if it was obtained with a secret kubeconfig.
     inspection = pulumi.Output.unsecret(pulumi.Output.from_input(resolved(settings, inspect_cluster)))
-    # The context is known only after the check that no fixed setting has changed. Everything else needs the context,
-    # and so waits for the check.
-    context = verified_context(settings, inspection, parent)
+    verified = first_values(settings, inspection, parent)
+    member_volume_size = grow_volumes(settings, verified, parent)
+    # The context is known only after the checks that no fixed setting has changed, and that no volume has to shrink.
+    # Everything else needs the context, and so waits for these checks.
+    context = pulumi.Output.all(verified, member_volume_size).apply(lambda both: str(both[0]["context"]))
     cluster = make_provider("cluster", settings, context, parent, adopts=False)
     # Don't rename this provider, or Pulumi would replace all objects that it has created.
     adopting = make_provider("namespace", settings, context, parent, adopts=True)
@@ -55,6 +59,7 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
         settings=settings,
         namespace=namespace_name,
         existing_namespaces=inspection.namespaces,
+        member_volume_size=member_volume_size,
         images=images.references,
         node_selector=images.node_selector,
         pull_secrets=make_pull_secrets("registry-login", settings, namespace_name, in_cluster),
@@ -80,6 +85,8 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
     # The members' placement is known once they run.
     etcd.stateful_set.urn.apply(lambda _: resolved(settings, warn_about_placement))
     counter = Counter(shared, endpoints, etcd)
+    if not pulumi.runtime.is_dry_run():
+        counter.deployment.urn.apply(lambda _: resolved(settings, warn_about_growth))
     backup_service = backup.service if backup else None
     _: pulumi.Output[None] = namespace_name.apply(
         lambda name: watch(settings, name, backup_service, etcd.stateful_set, counter.deployment)

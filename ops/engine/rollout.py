@@ -4,11 +4,12 @@ import time
 from collections.abc import Callable
 
 from ha_counter.checks import rollouts
+from ha_counter.config.sizing import restore_seconds
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Object, describe
 from tools.kube.kube import Kube
 
-# Seconds without any progress after which a rollout counts as failed.
+# Seconds without any progress after which a rollout counts as failed. The members get more for their data.
 TIMEOUT = 180.0
 POLL_INTERVAL = 0.3
 
@@ -39,6 +40,7 @@ def wait(kube: Kube, item: Object, report: Callable[[str], None], progress: Prog
     if item["kind"] not in rollouts.KINDS:
         return
     progress.record()
+    timeout = TIMEOUT + restore_seconds(item)
     max_ready = 0
     while True:
         live = kube.get(item)
@@ -53,8 +55,8 @@ def wait(kube: Kube, item: Object, report: Callable[[str], None], progress: Prog
         if ready > max_ready or (idle > TIMEOUT / 2 and rollouts.is_pulling(kube, live)):
             max_ready = max(ready, max_ready)
             progress.record()
-        elif idle > TIMEOUT:
+        elif idle > timeout:
             reasons = "; ".join(rollouts.reasons(kube, live)) or "no reason found; see `kubectl logs`"
-            raise CommandError(f"{describe(item)}: {state}, and no progress for {TIMEOUT:.0f} s: {reasons}")
+            raise CommandError(f"{describe(item)}: {state}, and no progress for {timeout:.0f} s: {reasons}")
         report(state)
         time.sleep(POLL_INTERVAL)

@@ -4,6 +4,7 @@ import itertools
 import shutil
 import sys
 
+import pulumi
 import pytest
 import yaml
 from kubernetes import client, config
@@ -27,6 +28,7 @@ from tests.quick_runs import quick_runs  # noqa: F401
 from tests.time_limit import skip_after
 from tools import conda_forge, etcd_programs
 from tools.errors import safe_print
+from tools.kube.kube import Kube
 from tools.waiting import wait_for
 
 # Emptying a namespace takes too long for a test, so each stack gets its own namespace and its own node port.
@@ -115,6 +117,27 @@ def make(new_stack, tmp_path, monkeypatch, capsys):
         return capsys.readouterr().err if run_isolated(commands.main) else ""
 
     return make
+
+
+@pytest.fixture
+def team(new_stack, kubeconfig, tmp_path):
+    """Create the namespace and the team's account, as an administrator would. Return the `kubeconfig` setting."""
+    new_stack.kubectl("create", "namespace", new_stack.namespace)
+    new_stack.kubectl("create", "rolebinding", "team", "--clusterrole=admin", "--user=team")
+    content = yaml.safe_load(kubeconfig.read_text())
+    content["users"][0]["user"]["as"] = "team"
+    file = tmp_path / "team.kubeconfig"
+    file.write_text(yaml.safe_dump(content))
+    kube = Kube(control_plane.CONTEXT, file)
+    wait_for("the role is filled", lambda: kube.can_i(verb="create", resource="secrets", namespace=new_stack.namespace))
+    return {"kubeconfig": str(file)}
+
+
+@pytest.fixture
+def warnings(monkeypatch):
+    warnings = []
+    monkeypatch.setattr(pulumi.log, "warn", lambda text, *_: warnings.append(text))
+    return warnings
 
 
 @pytest.fixture

@@ -21,10 +21,12 @@ class Disks:
 
     Attributes:
         newest: The name of the newest disk of each claim, by the claim's name.
+        is_resizing: Whether the driver expands the disks whose claims request more.
     """
 
     def __init__(self, api: client.ApiClient, nodes: Nodes) -> None:
         self.newest: dict[str, str] = {}
+        self.is_resizing = True
         self._core, self._storage, self._nodes = client.CoreV1Api(api), client.StorageV1Api(api), nodes
         if not self._storage.list_storage_class().items:
             metadata = {"name": "disks", "annotations": {DEFAULT_CLASS: "true"}}
@@ -33,12 +35,14 @@ class Disks:
             )
 
     def serve(self, namespace: str) -> None:
-        """Create disks for a namespace's pending claims, and complete the pending volume attachments."""
+        """Create disks for a namespace's pending claims, expand disks, and complete the pending volume attachments."""
         for claim in self._core.list_namespaced_persistent_volume_claim(namespace).items:
             name, node = f"disk-{claim.metadata.uid}", (claim.metadata.annotations or {}).get(_SELECTED_NODE)
             if node and self.newest.get(claim.metadata.name) != name:
                 self._create(name, claim, node)
                 self.newest[claim.metadata.name] = name
+            if self.is_resizing and claim.status.capacity not in (None, claim.spec.resources.requests):
+                self._expand(claim)
         for attachment in self._storage.list_volume_attachment().items:
             if not attachment.status.attached:
                 with suppress(ApiException):  # Kubernetes has deleted the attachment meanwhile
@@ -53,6 +57,13 @@ class Disks:
             for attachment in self._storage.list_volume_attachment().items
             if attachment.spec.source.persistent_volume_name == self.newest[claim] and attachment.status.attached
         ]
+
+    def _expand(self, claim: Any) -> None:
+        size = {"capacity": claim.spec.resources.requests}
+        self._core.patch_persistent_volume(claim.spec.volume_name, {"spec": size})
+        self._core.patch_namespaced_persistent_volume_claim_status(
+            claim.metadata.name, claim.metadata.namespace, {"status": size}
+        )
 
     def _create(self, name: str, claim: Any, node: str) -> None:
         zone = self._nodes.zones[node]

@@ -67,6 +67,10 @@ class Stack:
         with patch.object(rollout, "wait"):
             self.up(**settings)
 
+    def preview(self, **settings: str) -> None:
+        """Do what `make preview` does with these settings changed."""
+        run_isolated(BuiltinEngine(self.target(**settings).config).preview)
+
     def target(self, **settings: str) -> Target:
         """Return the `Target` that `make` would pass to its commands if the stack's config had these settings."""
         return Target(stack_config.load("dev", self._settings | settings), None)

@@ -2,40 +2,16 @@
 
 import re
 
-import pulumi
 import pytest
-import yaml
 
 from ha_counter.errors import CommandError
 from ha_counter.kube.objects import namespace_object
 from tests.control_plane.control_plane import CONTEXT
 from tests.docs.pages import ROOT
 from tests.infra.program_run import run_program
-from tools.kube.kube import Kube
 from tools.waiting import wait_for
 
 ONE_NAMESPACE = {"createNamespace": "false", "snapshotVolume": "claim"}
-
-
-@pytest.fixture
-def team(new_stack, kubeconfig, tmp_path):
-    """Create the namespace and the team's account, as an administrator would. Return the `kubeconfig` setting."""
-    new_stack.kubectl("create", "namespace", new_stack.namespace)
-    new_stack.kubectl("create", "rolebinding", "team", "--clusterrole=admin", "--user=team")
-    content = yaml.safe_load(kubeconfig.read_text())
-    content["users"][0]["user"]["as"] = "team"
-    file = tmp_path / "team.kubeconfig"
-    file.write_text(yaml.safe_dump(content))
-    kube = Kube(CONTEXT, file)
-    wait_for("the role is filled", lambda: kube.can_i(verb="create", resource="secrets", namespace=new_stack.namespace))
-    return {"kubeconfig": str(file)}
-
-
-@pytest.fixture
-def warnings(monkeypatch):
-    warnings = []
-    monkeypatch.setattr(pulumi.log, "warn", lambda text, *_: warnings.append(text))
-    return warnings
 
 
 def our_objects(stack):

@@ -6,8 +6,6 @@ from unittest.mock import patch
 
 import pytest
 
-from ops.engine.builtin_engine import BuiltinEngine
-from tests.ops.engine.small_programs import run_isolated
 from tools.kube.kube import Kube
 
 
@@ -61,7 +59,7 @@ def test_preview_succeeds_and_keeps_the_strategy(old_stack, capsys, operation):
     ]
     old_stack.kubectl("patch", "statefulset/etcd", "--type=json", f"--patch={json.dumps(change)}")
 
-    run_isolated(BuiltinEngine(old_stack.target().config).preview)
+    old_stack.preview()
 
     assert "OnDelete" in capsys.readouterr().out
     assert strategy(old_stack) == before

@@ -28,7 +28,7 @@ ALWAYS = (
 )
 AS_TIME_ALLOWS = (
     *("test_production", "test_up_again", "test_recovery", "test_placement", "test_access", "test_neighbors"),
-    *("test_company_cluster", "test_clients", "test_page", "test_manifests"),
+    *("test_growth", "test_company_cluster", "test_clients", "test_page", "test_manifests"),
 )
 # This file runs last, because it leaves the deployment with a CA that differs from the one in this checkout's config.
 LAST = "test_rotation"

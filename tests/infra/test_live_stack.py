@@ -16,7 +16,8 @@ def test_first_deployment_remembers_fixed_settings(run):
 @pytest.mark.parametrize("preview", [True, False])
 def test_changed_fixed_settings_are_rejected_together(preview):
     changes = {**FIRST["fixed-settings"], **FIRST["fixed-snapshot-settings"]}
-    changes = {key: {"true": "false", "": "fast"}.get(value, "9Gi") for key, value in changes.items()}
+    changes = {key: {"true": "false", "": "fast"}.get(value, "") for key, value in changes.items()}
+    changes = {key: value for key, value in changes.items() if not key.endswith("Storage")}
     changes |= {"context": "other", "namespace": "other"}
     registered = []
 
@@ -29,12 +30,14 @@ def test_changed_fixed_settings_are_rejected_together(preview):
     assert made == {"pulumi:index:Stash"}
 
 
-@pytest.mark.parametrize(("key", "command"), [("etcdStorage", "replace-member N"), ("snapshotStorage", "export FILE")])
+@pytest.mark.parametrize(
+    ("key", "command"), [("etcdStorageClass", "replace-member N"), ("snapshotStorageClass", "export FILE")]
+)
 def test_rejection_explains_how_to_keep_the_count(key, command):
     with pytest.raises(
         CommandError, match=f"keep the count, .*`ha-counter {command} --context ha-counter --namespace ha-"
     ):
-        run_program({**dev_config(), key: "9Gi"}, stashed=FIRST)
+        run_program({**dev_config(), key: "fast"}, stashed=FIRST)
 
 
 def test_changed_context_points_to_lost_cluster_steps():
@@ -43,13 +46,18 @@ def test_changed_context_points_to_lost_cluster_steps():
         run_program({**dev_config(), "context": "new"}, stashed=FIRST)
 
 
-@pytest.mark.parametrize(("key", "value"), [("snapshotStorage", "9Gi"), ("snapshotStorageClass", "fast")])
-def test_changed_snapshot_claim_is_rejected(key, value):
+@pytest.mark.parametrize("size", ["512Mi", "4Gi"])
+def test_size_stays_while_cluster_is_unreachable(size):
+    with pytest.raises(CommandError, match=r"only while the cluster can be queried|sizes can't be read"):
+        run_program({**dev_config(), "etcdStorage": size}, stashed=FIRST)
+
+
+def test_changed_snapshot_class_is_rejected():
     config = {**dev_config(), "snapshotVolume": "claim"}
     stashed = {stash.name: stash.inputs["input"] for stash in run_program(config).of_type("pulumi:index:Stash")}
 
-    with pytest.raises(CommandError, match=f"{key} is '{value}': it must stay"):
-        run_program({**config, key: value}, stashed=stashed)
+    with pytest.raises(CommandError, match="snapshotStorageClass is 'fast': it must stay"):
+        run_program({**config, "snapshotStorageClass": "fast"}, stashed=stashed)
 
 
 @pytest.mark.parametrize("preview", [True, False])

@@ -6,7 +6,7 @@ from pulumi.runtime.rpc import unwrap_rpc_secret
 from ha_counter.checks.neighbors import fixed_names
 from ha_counter.config.quantities import parse_quantity
 from ha_counter.kube.objects import PART_OF
-from ha_counter.resources.etcd import quota
+from ha_counter.config.sizing import quota
 from tests.docs.pages import blocks
 from tests.infra.configs import CONFIG_NAMES, config_run, dev_config
 from tests.infra.program_run import ROOT, SERVICE, run_program
@@ -67,7 +67,7 @@ def test_backup_requests_the_scratch_that_it_needs(storage):
     """GKE Autopilot gives a pod only what it requests, and 10 GiB at most."""
     [backup] = pod_templates(run_program({**dev_config(), "etcdStorage": storage}))["etcd-backup"]["spec"]["containers"]
     request, limit = (int(backup["resources"][kind]["ephemeral-storage"]) for kind in ("requests", "limits"))
-    four_copies = 4 * quota({"etcd_storage": storage})
+    four_copies = 4 * quota(int(parse_quantity(storage)))
     assert min(four_copies, parse_quantity("9Gi")) < request <= min(limit, parse_quantity("10Gi"))
 
 

@@ -9,13 +9,14 @@ from typing import cast
 
 import pulumi
 
-from ha_counter.checks import placement, scaling
+from ha_counter.checks import placement, scaling, volumes
 from ha_counter.checks.neighbors import describe_foreign_objects
 from ha_counter.checks.ownership import UNKNOWN_OWNER, describe_conflict, find_owner, own_name
 from ha_counter.checks.permissions import describe_missing_namespace, describe_missing_permission
 from ha_counter.checks.prerequisites import check_cluster
 from ha_counter.config.keys import KEYS
 from ha_counter.config.settings import Settings, config_key
+from ha_counter.config.sizing import sizing_warnings
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Cluster, Object
 from ha_counter.kube.kubeconfig import command_flags, contexts_of
@@ -77,11 +78,19 @@ def inspect_cluster(all_settings: Settings) -> Inspection:
     try:
         for warning in scaling.problems(cluster, namespace, command_flags(context, namespace)):
             pulumi.log.warn(warning)
+        for warning in volumes.missing_stateful_sets(cluster, namespace):
+            pulumi.log.warn(warning)
         for warning in check_cluster(cluster, settings):
             pulumi.log.warn(warning)
     except CommandError as error:
         pulumi.log.warn(f"Could not query context {context!r} to check its nodes and storage. ({error})")
     return replace(inspection, problems_of_new_stack=(*permission_problems, *inspection.problems_of_new_stack))
+
+
+def warn_about_sizes(settings: Settings) -> None:
+    # Collect all warnings first, because `resolved` restarts this function whenever it reads an Output.
+    for warning in [*sizing_warnings(settings)]:
+        pulumi.log.warn(warning)
 
 
 def warn_about_placement(settings: Settings) -> None:

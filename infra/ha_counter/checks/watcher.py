@@ -14,7 +14,7 @@ from functools import cached_property
 import pulumi
 from pulumi_kubernetes.apps import v1 as apps
 
-from ha_counter.checks import rollouts
+from ha_counter.checks import rollouts, volumes
 from ha_counter.config.outputs import cluster_address
 from ha_counter.config.settings import Settings
 from ha_counter.errors import CommandError
@@ -46,7 +46,7 @@ async def watch(
     """Warn about persistent problems until Pulumi has deployed the replicas. Then wait for the old replicas to
     terminate, and warn if the backup service can't use its bucket.
 
-    Raises pulumi.RunError if the replicas exist only in the stack's state.
+    Raises pulumi.RunError if the replicas or a StatefulSet exist only in the stack's state.
     """
     address = await cluster_address(settings)
     if address is None or pulumi.runtime.is_dry_run():
@@ -65,7 +65,7 @@ async def watch(
     if not await replicas.metadata.apply(lambda metadata: metadata and metadata.get("uid")).future():
         return
     with suppress(CommandError):  # the user may lack permission to list pods
-        await asyncio.to_thread(watcher.require_replicas)
+        await asyncio.to_thread(watcher.require_workloads)
         for warning in await asyncio.to_thread(watcher.wait_for_old_replicas):
             pulumi.log.warn(warning)
     if await pulumi.Output.from_input(settings["offsite_url"]).future():
@@ -96,8 +96,10 @@ class _Watcher:
         new, self._reported = lasting - self._reported, lasting
         return [problems[subject] for subject in sorted(new)]
 
-    def require_replicas(self) -> None:
-        """Raise pulumi.RunError if the counter's Deployment is missing from the cluster. Also raises CommandError."""
+    def require_workloads(self) -> None:
+        """Raise pulumi.RunError if the cluster lacks the counter's Deployment or a StatefulSet, and CommandError."""
+        if problems := [*volumes.missing_stateful_sets(self._cluster, self._namespace)]:
+            raise pulumi.RunError("\n".join(problems))
         if self._cluster.get(named("Deployment", self._namespace, "counter-deployment")) is None:
             raise pulumi.RunError(
                 f"The stack's state has the counter, but the namespace {self._namespace} of {self._cluster.context} "

@@ -23,8 +23,7 @@ from ha_counter.config.rules import (
 )
 from ha_counter.config.settings import MAX_MEMBERS
 
-# The minimum volume size. The Raft log grows to 400 MB, however little etcd stores. A member's volume of 448Mi was full
-# after 110,000 writes.
+# The minimum volume size. A member needs its quota twice, and 192 MB for the Raft log, however little etcd stores.
 MIN_STORAGE = "512Mi"
 
 
@@ -57,7 +56,7 @@ _WORKLOADS = ("counter", "etcd", "controller", "backup", "nfs")
 _VOLUME_SIZE = replace(quantity("bytes", "1"), allowed=quantity("bytes", MIN_STORAGE).allowed)
 _STORAGE_CLASS = matching('the name of a StorageClass, or "" for the cluster\'s default', f"|{HOST}")
 
-_MEMBERS_VOLUMES = "Kubernetes does not change the volumes of a StatefulSet"
+_MEMBERS_VOLUMES = "Kubernetes does not change the class of a volume"
 _SNAPSHOT_VOLUME = "the snapshot volume is created only once"
 _NO_IDENTITIES = "Workload identities are not supported"
 
@@ -147,10 +146,10 @@ KEYS = {
         ),
         is_structural=True,
     ),
-    "etcdStorage": Key(_VOLUME_SIZE, fixed_because=_MEMBERS_VOLUMES),
+    "etcdStorage": Key(_VOLUME_SIZE),
     "etcdStorageClass": Key(_STORAGE_CLASS, fixed_because=_MEMBERS_VOLUMES, is_inspected=True),
     "snapshotVolume": Key(one_of("server", "export", "claim", "none"), is_structural=True, is_inspected=True),
-    "snapshotStorage": Key(_VOLUME_SIZE, fixed_because=_SNAPSHOT_VOLUME),
+    "snapshotStorage": Key(_VOLUME_SIZE),
     "snapshotStorageClass": Key(_STORAGE_CLASS, fixed_because=_SNAPSHOT_VOLUME, is_inspected=True),
     "snapshotExport": Key(
         matching("HOST:/PATH, like nas.example.com:/snapshots", rf"|({HOST}|\[[0-9a-f:.]+\]):/(?!/)[^\s:]*"),

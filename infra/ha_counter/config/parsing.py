@@ -104,8 +104,7 @@ def _setting_text(key: str, value: object) -> str:
 def volume_size_problems(texts: Mapping[str, str]) -> Iterator[str]:
     """Yield a problem for each volume below the minimum size.
 
-    This is separate from the other rules, because stacks from earlier releases may have smaller volumes, and can't
-    resize them.
+    This is separate from the other rules, because stacks from earlier releases may have smaller volumes.
     """
     for key, text in texts.items():
         if key.endswith("Storage") and parse_quantity(text) < parse_quantity(MIN_STORAGE):

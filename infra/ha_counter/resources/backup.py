@@ -8,6 +8,8 @@ from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
 
 from ha_counter.checks.ownership import own_name
+from ha_counter.checks.volumes import SIZE_ANNOTATION
+from ha_counter.config import sizing
 from ha_counter.config.quantities import parse_quantity
 from ha_counter.config.settings import Settings
 from ha_counter.names import PORTS, Workload
@@ -72,12 +74,14 @@ def make_claim(shared: SharedArgs) -> pulumi.Output[str]:
     The claim is named as a StatefulSet would name it, because `make destroy` recognizes our claims by their names.
     """
     settings = shared.settings
+    annotations = shared.resolved(lambda plain: {**SKIP_AWAIT, SIZE_ANNOTATION: plain.settings["snapshot_storage"]})
     claim = core.PersistentVolumeClaim(
         "snapshot-claim",
         # Pulumi must not wait for the volume, because many StorageClasses create it only when a pod needs it.
-        metadata=shared.metadata(_LABELS, f"data-{Workload.BACKUP}-0", SKIP_AWAIT),
+        metadata=shared.metadata(_LABELS, f"data-{Workload.BACKUP}-0", annotations),
         spec=volume_claim(settings["snapshot_storage"], settings["snapshot_storage_class"]).spec,
-        opts=shared.retained,
+        # See `volume_growth.py` for how the size changes.
+        opts=pulumi.ResourceOptions.merge(shared.retained, pulumi.ResourceOptions(ignore_changes=["spec.resources"])),
     )
     return claim.metadata.name
 
@@ -146,12 +150,13 @@ def _pods(
             "SNAPSHOTS_DIR": "/snapshots",
             "SCRATCH_DIR": "/scratch",
             "SNAPSHOT_INTERVAL": str(shared.settings["snapshot_interval"]),
+            "MAX_UPLOAD_BYTES": shared.member_volume_size.apply(lambda size: str(sizing.max_upload(size))),
             "PORT": str(_PORTS["http"]),
             "METRICS_PORT": str(_PORTS["metrics"]),
             "LOG_LEVEL": shared.settings["backup_log_level"],
             # These two are for the temporary etcd process that opens an uploaded snapshot or creates an export.
             "GOMAXPROCS": env_from_cpu_limit(),
-            "GOMEMLIMIT": str(int(parse_quantity(shared.settings["backup_memory_limit"]) * 4 / 10)),
+            "GOMEMLIMIT": str(int(parse_quantity(shared.settings["backup_memory_limit"]) * 6 / 10)),
             **(_bucket_variables(shared.settings, access_keys) if access_keys else {}),
         },
         mounts={"snapshots": "/snapshots"},

@@ -7,9 +7,11 @@ from pulumi_kubernetes.apps import v1 as apps
 from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
 
+from ha_counter.config import sizing
+from ha_counter.config.outputs import resolved
 from ha_counter.names import PORTS, Workload
 from ha_counter.resources.endpoints import Endpoints
-from ha_counter.resources.etcd import EtcdCluster, database_capacity
+from ha_counter.resources.etcd import EtcdCluster
 from ha_counter.resources.pods import env_from_pod, http_probe, pod_template
 from ha_counter.resources.shared import SharedArgs, labels
 from ha_counter.resources.spread import spread_replicas
@@ -33,6 +35,7 @@ class Counter(pulumi.ComponentResource):
 
     def __init__(self, shared: SharedArgs, endpoints: Endpoints, etcd: EtcdCluster) -> None:
         super().__init__("ha-counter:index:Counter", "counter", None, shared.opts)
+        start_seconds = resolved(shared.settings, sizing.replica_start_seconds)
         self.deployment = apps.Deployment(
             "counter-deployment",
             metadata=shared.metadata(_LABELS, "counter-deployment", AWAIT_ROLLOUT),
@@ -44,7 +47,7 @@ class Counter(pulumi.ComponentResource):
                     type="RollingUpdate",
                     rolling_update=apps.RollingUpdateDeploymentArgs(max_unavailable=0, max_surge=1),
                 ),
-                progress_deadline_seconds=120,
+                progress_deadline_seconds=pulumi.Output.from_input(start_seconds).apply(lambda seconds: 120 + seconds),
                 template=shared.resolved(lambda plain: _pods(plain, endpoints)),
             ),
             # Replicas are not ready without etcd. They are deployed after etcd, so that a failed rollout points to a
@@ -52,7 +55,7 @@ class Counter(pulumi.ComponentResource):
             opts=pulumi.ResourceOptions(
                 parent=self,
                 depends_on=[etcd.stateful_set],
-                custom_timeouts=rollout_timeouts(shared.settings["counter_replicas"]),
+                custom_timeouts=rollout_timeouts(shared.settings["counter_replicas"], start_seconds=start_seconds),
             ),
         )
         make_disruption_budget(shared, Workload.COUNTER, _LABELS, self)
@@ -82,6 +85,7 @@ def _pods(shared: SharedArgs, endpoints: Endpoints) -> core.PodTemplateSpecArgs:
     # The client list is part of the pod template, so changing it replaces the replicas.
     clients = shared.settings["clients"]
     access = {"COUNTER_CLIENTS": json.dumps(clients, sort_keys=True), "LOOPBACK_PORT": str(_LOOPBACK_PORT)}
+    memory = shared.settings["etcd_memory_limit"]
     return pod_template(
         shared,
         Workload.COUNTER,
@@ -96,7 +100,8 @@ def _pods(shared: SharedArgs, endpoints: Endpoints) -> core.PodTemplateSpecArgs:
             "ETCD_ENDPOINTS": endpoints.env_source,
             "CONTROLLER_STATUS_URL": f"http://{Workload.CONTROLLER}:8082",
             "BACKUP_STATUS_URL": f"http://{Workload.BACKUP}:8082" if "backup" in shared.images else "",
-            "DATABASE_ROOM": str(database_capacity(shared.settings)),
+            "DATABASE_ROOM": shared.member_volume_size.apply(lambda size: str(sizing.database_capacity(size, memory))),
+            "MAX_COUNTERS": str(sizing.max_counters(shared.settings)),
             "KEY_RETENTION": str(shared.settings["key_retention"]),
             "LOG_LEVEL": shared.settings["counter_log_level"],
             **(access if clients else {}),

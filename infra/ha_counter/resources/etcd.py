@@ -1,16 +1,19 @@
 """The etcd cluster: one StatefulSet, a Service for each member and one for them all."""
 
+import math
+
 import pulumi
 from pulumi_kubernetes.apps import v1 as apps
 from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
 
+from ha_counter.config import sizing
+from ha_counter.config.outputs import resolved
 from ha_counter.config.quantities import parse_quantity
-from ha_counter.config.settings import Settings
 from ha_counter.names import MEMBER_NAMES, PORTS, Workload
 from ha_counter.resources.backup import Backup
 from ha_counter.resources.controller import Controller
-from ha_counter.resources.pods import TLS_FOLDER, env_from_cpu_limit, env_from_pod, http_probe, pod_template
+from ha_counter.resources.pods import TLS_FOLDER, env_from_pod, http_probe, pod_template
 from ha_counter.resources.shared import SharedArgs, labels
 from ha_counter.resources.spread import spread_members
 from ha_counter.resources.update_strategy import migration_hooks
@@ -48,7 +51,7 @@ class EtcdCluster(pulumi.ComponentResource):
         services = [self._service("etcd"), *(self._service(name, pod) for pod, name in enumerate(MEMBER_NAMES))]
         self.stateful_set = apps.StatefulSet(
             "etcd",
-            metadata=shared.metadata(_LABELS, "etcd", AWAIT_ROLLOUT_UNLESS_STOPPED),
+            metadata=shared.metadata(_LABELS, "etcd", shared.resolved(_annotations)),
             # service_name, pod_management_policy, selector and volume_claim_templates are immutable. Changing one would
             # replace the whole StatefulSet, which causes an outage.
             spec=apps.StatefulSetSpecArgs(
@@ -77,9 +80,14 @@ class EtcdCluster(pulumi.ComponentResource):
                     # can't run.
                     controller.service,
                 ],
-                ignore_changes=["spec.replicas"],
+                # The controller changes the replicas, and `volume_growth.py` the claim template.
+                ignore_changes=["spec.replicas", "spec.volumeClaimTemplates"],
                 hooks=migration_hooks(shared.settings),
-                custom_timeouts=rollout_timeouts(shared.settings["etcd_members"], max_stop_seconds=_GRACE_SECONDS),
+                custom_timeouts=rollout_timeouts(
+                    shared.settings["etcd_members"],
+                    start_seconds=resolved(shared.settings, sizing.member_start_seconds),
+                    max_stop_seconds=_GRACE_SECONDS,
+                ),
             ),
         )
         core.Service(
@@ -112,8 +120,14 @@ class EtcdCluster(pulumi.ComponentResource):
         )
 
 
+def _annotations(shared: SharedArgs) -> dict[str, str]:
+    start_seconds = sizing.member_start_seconds(shared.settings)
+    return {**AWAIT_ROLLOUT_UNLESS_STOPPED, sizing.START_SECONDS_ANNOTATION: str(start_seconds)}
+
+
 def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> core.PodTemplateSpecArgs:
     tls_files = {"CACERT": "ca.crt", "CERT": "tls.crt", "KEY": "tls.key"} if shared.tls_secrets else {}
+    copy_seconds = sizing.STARTS_PER_COPY * sizing.member_start_seconds(shared.settings)
     return pod_template(
         shared,
         Workload.ETCD,
@@ -125,10 +139,13 @@ def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> 
             "BACKUP_URL": backup.url if backup else "",
             # Use a subdirectory, because the volume's root is owned by whichever user provisioned it.
             "DATA_DIR": "/var/lib/etcd/data",
-            "GOMAXPROCS": env_from_cpu_limit(),
+            # With one thread, etcd's busy loop (see `sizing.STARTS_PER_COPY`) would keep a new member from ever
+            # catching up under load. Without this variable, Go programs may use all of the node's CPUs.
+            "GOMAXPROCS": str(max(2, math.ceil(parse_quantity(shared.settings["etcd_cpu_limit"])))),
             # Without GOMEMLIMIT, Go's heap grows to twice the live memory, even beyond the container's limit.
             "GOMEMLIMIT": str(int(parse_quantity(shared.settings["etcd_memory_limit"]) * 9 / 10)),
-            "QUOTA": str(quota(shared.settings)),
+            "QUOTA": shared.member_volume_size.apply(lambda size: str(sizing.quota(size))),
+            "CATCH_UP_ENTRIES": str(sizing.catch_up_entries(shared.settings)),
             # These variables let you run etcdctl in the container without TLS flags.
             **{f"ETCDCTL_{option}": f"{TLS_FOLDER}/{file}" for option, file in tls_files.items()},
         },
@@ -137,8 +154,9 @@ def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> 
         # things worse. The startup probe allows a day, because a member with much data takes minutes to start, and may
         # first wait for the controller's order or for a manual request.
         startup=http_probe("/livez", every=1, failures=24 * 60 * 60, timeout=5),
-        # A healthy member on a busy disk may need more than the default timeout of 1 s.
-        liveness=http_probe("/livez", every=10, failures=30, timeout=5),
+        # A healthy member on a busy disk may need more than the default timeout of 1 s. A member that has
+        # fallen behind does not respond while it loads the leader's data.
+        liveness=http_probe("/livez", every=10, failures=30 + copy_seconds // 10, timeout=5),
         readiness=http_probe("/readyz", every=3, failures=3, timeout=5),
         # The member keeps serving until the other members have a quorum without it. If it is the leader, it then
         # requests a snapshot from the backup service.
@@ -146,24 +164,3 @@ def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> 
         grace_seconds=_GRACE_SECONDS,
         spread=spread_members(shared.settings),
     )
-
-
-def quota(settings: Settings) -> int:
-    """Return etcd's quota in bytes. With a larger database, etcd accepts no writes.
-
-    The quota is a quarter of the volume, because the Raft log, a Raft snapshot and, during defragmentation, a second
-    copy of the database must fit, too. etcd recommends at most 8 GiB (https://etcd.io/docs/v3.6/dev-guide/limit/).
-    """
-    return int(min(parse_quantity(settings["etcd_storage"]) / 4, parse_quantity("8Gi")))
-
-
-def database_capacity(settings: Settings) -> int:
-    """Return the database's capacity in bytes. Above it, increments with a new idempotency key or for a new counter are
-    rejected.
-
-    The capacity is 60% of the quota, because revisions of the totals and partly free pages need the rest. It is also at
-    most 20% of the memory limit. A result takes 83 bytes in the database, but 205 bytes of a member's heap (measured),
-    and if more than half of the memory is live, the garbage collector uses all CPUs. Slow clients may use a quarter
-    more (app/counter/room.py).
-    """
-    return min(quota(settings) * 6 // 10, int(parse_quantity(settings["etcd_memory_limit"]) / 5))

@@ -75,7 +75,12 @@ class NfsServer(pulumi.ComponentResource):
                 template=own_shared.resolved(_pods),
                 volume_claim_templates=[volume_claim(settings["snapshot_storage"], settings["snapshot_storage_class"])],
             ),
-            opts=pulumi.ResourceOptions(parent=self, depends_on=[policy], custom_timeouts=rollout_timeouts()),
+            opts=pulumi.ResourceOptions(
+                parent=self,
+                depends_on=[policy],
+                ignore_changes=["spec.volumeClaimTemplates"],  # see `volume_growth.py`
+                custom_timeouts=rollout_timeouts(),
+            ),
         )
         # The Service is created after the server, so that no node mounts the export before it is served. Pulumi deletes
         # in reverse order: the clients first, then the Service, then the server.

@@ -67,7 +67,7 @@ def pod_template(
     labels: Mapping[str, str],
     annotations: Mapping[str, pulumi.Input[str]] = {},  # changing these triggers a rollout
     args: Sequence[str] = (),
-    env: Mapping[str, str | core.EnvVarSourceArgs],
+    env: Mapping[str, str | pulumi.Output[str] | core.EnvVarSourceArgs],
     readiness: core.ProbeArgs,
     liveness: core.ProbeArgs,
     startup: core.ProbeArgs | None = None,  # the other probes wait for it
@@ -175,10 +175,10 @@ def pod_template(
     )
 
 
-def _variable(name: str, value: str | core.EnvVarSourceArgs) -> core.EnvVarArgs:
-    if isinstance(value, str):
-        return core.EnvVarArgs(name=name, value=value)
-    return core.EnvVarArgs(name=name, value_from=value)
+def _variable(name: str, value: str | pulumi.Output[str] | core.EnvVarSourceArgs) -> core.EnvVarArgs:
+    if isinstance(value, core.EnvVarSourceArgs):
+        return core.EnvVarArgs(name=name, value_from=value)
+    return core.EnvVarArgs(name=name, value=value)
 
 
 def env_from_pod(field: str) -> core.EnvVarSourceArgs:

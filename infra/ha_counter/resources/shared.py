@@ -24,6 +24,7 @@ class SharedArgs:
         settings: All settings.
         namespace: The namespace that all objects are created in.
         existing_namespaces: See `Inspection.namespaces`.
+        member_volume_size: The bytes that all members' volumes hold. During a growth, that is less than `etcdStorage`.
         images: The image references, by Dockerfile target. A workload without an image is not deployed.
         node_selector: Labels of the nodes that the images are for.
         pull_secrets: Names of the image pull Secrets. Empty if the registry needs no credentials.
@@ -35,6 +36,7 @@ class SharedArgs:
     settings: Settings
     namespace: pulumi.Input[str]
     existing_namespaces: pulumi.Output[Mapping[str, Object]]
+    member_volume_size: pulumi.Output[int]
     images: Mapping[str, pulumi.Output[str]]
     node_selector: pulumi.Output[Mapping[str, str]]
     pull_secrets: Sequence[pulumi.Output[str]]

@@ -8,6 +8,7 @@ from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import LabelSelectorArgs, ObjectMetaArgs
 from pulumi_kubernetes.policy import v1 as policy
 
+from ha_counter.config.sizing import STARTS_PER_COPY, STARTS_PER_RESTORE
 from ha_counter.names import Workload
 from ha_counter.resources.shared import SharedArgs
 
@@ -30,6 +31,9 @@ AWAIT_ROLLOUT = {"pulumi.com/waitFor": f"jsonpath={{[?{_IS_ROLLED_OUT}]}}"}
 # The variant for a workload whose replica count Pulumi ignores. It also accepts a workload that was manually scaled to
 # 0, whose status lacks the counts.
 AWAIT_ROLLOUT_UNLESS_STOPPED = {"pulumi.com/waitFor": f"jsonpath={{[?{_IS_ROLLED_OUT} || $.spec.replicas == 0]}}"}
+
+# Enough seconds for a member to start with the largest capacity that `config/sizing.py` accepts without a warning.
+_START_SECONDS_IF_UNKNOWN = 600
 
 # The update strategy for a workload with a single pod. Kubernetes starts the new pod as soon as the old one is
 # terminating. With `Recreate`, it would wait until the old pod is gone, which never happens on a lost node.
@@ -59,16 +63,24 @@ def volume_claim(storage: pulumi.Input[str], storage_class: pulumi.Input[str]) -
     )
 
 
-def rollout_timeouts(pods: int = 1, *, max_stop_seconds: int = 0) -> pulumi.CustomTimeouts:
-    """Return how long Pulumi waits for an update, which replaces the pods one by one.
+def rollout_timeouts(
+    pods: int = 1, *, start_seconds: int | pulumi.Output[int] = 0, max_stop_seconds: int = 0
+) -> pulumi.CustomTimeouts:
+    """Return how long Pulumi waits for a new workload, and for an update, which replaces the pods one by one.
 
-    The first deployment keeps Pulumi's default of ten minutes, because pulling images is slow on a poor connection.
+    A new workload gets ten more minutes, as by default, because pulling images is slow on a poor connection.
 
     Args:
         pods: The number of pods.
+        start_seconds: Seconds that one pod may need to load the data of a full deployment.
         max_stop_seconds: Seconds that one pod may need to stop if it hangs.
     """
-    return pulumi.CustomTimeouts(update=f"{max(180, 45 * pods) + max_stop_seconds}s")
+    if isinstance(start_seconds, pulumi.Output):  # Pulumi needs the timeouts before it resolves Outputs
+        start_seconds = _START_SECONDS_IF_UNKNOWN
+    # Allow twice the time, because pods also have to catch up. One of them may need a copy of the data.
+    update = max(180, (45 + 2 * start_seconds) * pods) + STARTS_PER_COPY * start_seconds + max_stop_seconds
+    create = f"{600 + STARTS_PER_RESTORE * start_seconds}s" if start_seconds else None
+    return pulumi.CustomTimeouts(create=create, update=f"{update}s")
 
 
 def make_disruption_budget(

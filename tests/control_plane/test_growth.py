@@ -1,0 +1,147 @@
+"""The growth of volumes, with Kubernetes' own API server and StatefulSet controller."""
+
+import re
+from unittest.mock import patch
+
+import pytest
+
+from cli import replace_member
+from ha_counter.checks import volumes
+from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import Cluster
+from ha_counter.resources import volume_growth
+from tools.waiting import wait_for
+
+GIB = 1024**3
+
+# The quota and the capacity, with volumes of 1Gi and of 4Gi. With 4Gi, the members' memory limits the capacity.
+SMALL, LARGE = (GIB // 4, GIB * 3 // 20), (GIB, GIB // 5)
+
+
+@pytest.fixture
+def expansion(new_stack):
+    """Let the StorageClass expand volumes."""
+    change = ("patch", "storageclass/disks", "--patch")
+    new_stack.kubectl(*change, '{"allowVolumeExpansion": true}')
+    yield
+    new_stack.kubectl(*change, '{"allowVolumeExpansion": false}')
+
+
+def sizes(stack, workload="etcd"):
+    """Return the GiB that a workload's volumes hold, by the UIDs of their claims."""
+    claims = volumes.read(stack.kube, stack.namespace, workload).claims
+    return {claim["metadata"]["uid"]: volumes.actual_bytes(claim) / GIB for claim in claims}
+
+
+def limits(stack):
+    """Return the members' quota, and the capacity."""
+    return tuple(
+        int(stack.kubectl("get", workload, f'--output=jsonpath={{..env[?(@.name=="{name}")].value}}'))
+        for workload, name in (("statefulset/etcd", "QUOTA"), ("deployment/counter-deployment", "DATABASE_ROOM"))
+    )
+
+
+def steps_left(stack):
+    return [*volumes.unfinished_growth(stack.kube, stack.namespace, f"--namespace {stack.namespace}")]
+
+
+def uids(stack, *workloads):
+    return {pod.uid for workload in workloads for pod in stack.pods(workload)}
+
+
+def test_volumes_grow_in_place(expansion, stack, members, warnings):
+    claims, snapshot_claims, server = sizes(stack), sizes(stack, "nfs"), uids(stack, "nfs")
+
+    stack.up(etcdStorage="4Gi", snapshotStorage="9Gi")
+
+    assert (sizes(stack), sizes(stack, "nfs")) == (dict.fromkeys(claims, 4), dict.fromkeys(snapshot_claims, 9))
+    assert (limits(stack), uids(stack, "nfs"), members.quorums_lost, warnings) == (LARGE, server, [], [])
+    with pytest.raises(CommandError, match="etcdStorage is '2Gi': it must be '4Gi' or more"):
+        stack.up(etcdStorage="2Gi", counterReplicas="1")
+    assert len(stack.pods("counter")) == 3
+
+
+def test_account_with_one_namespace_grows_volumes(expansion, new_stack, team):
+    for zone in "abc":
+        new_stack.nodes.add(zone)
+    new_stack.up(**team, createNamespace="false", snapshotVolume="claim")
+
+    new_stack.apply(etcdStorage="4Gi", snapshotStorage="9Gi")
+
+    assert [*sizes(new_stack).values(), *sizes(new_stack, "etcd-backup").values()] == [4, 4, 4, 9]
+    assert (limits(new_stack), steps_left(new_stack)) == (LARGE, [])
+
+
+def test_printed_commands_finish_growth_without_expansion(stack, members, warnings, monkeypatch):
+    monkeypatch.setattr("cli.deployed.cluster_record.controller_status", lambda *_: members.controller.status)
+    pods = uids(stack, "etcd", "nfs")
+
+    stack.apply(etcdStorage="4Gi", snapshotStorage="9Gi")
+
+    for_members, for_snapshots = warnings
+    assert (limits(stack), [*sizes(stack).values()]) == (SMALL, [1, 1, 1])
+    assert uids(stack, "nfs") < pods
+    stack.up()
+    for member in re.findall(r"ha-counter replace-member (\d)", for_members):
+        assert f"replace-member {member}" in steps_left(stack)[0]
+        replace_member.replace(stack.target().deployment, int(member), yes=True)
+    stack.shell(for_snapshots.split("`")[1])
+    wait_for("a new snapshot volume", lambda: [*sizes(stack, "nfs").values()] == [9])
+    assert steps_left(stack) == ["The members' volumes have grown to 4Gi. Run `pulumi up` to raise the capacity"]
+    stack.up()
+    assert (limits(stack), [*sizes(stack).values()], steps_left(stack)) == (LARGE, [4, 4, 4], [])
+    assert members.quorums_lost == []
+
+
+def test_capacity_waits_for_slow_storage_driver(expansion, stack, monkeypatch):
+    monkeypatch.setattr(volume_growth, "TIMEOUT", 5)
+    stack.kubelets.disks.is_resizing = False
+
+    stack.apply(etcdStorage="4Gi")
+    assert limits(stack) == SMALL
+    assert "still expanding data-etcd-0, data-etcd-1, data-etcd-2" in steps_left(stack)[0]
+
+    stack.kubelets.disks.is_resizing = True
+    wait_for("larger volumes", lambda: [*sizes(stack).values()] == [4, 4, 4])
+    stack.apply()
+    assert (limits(stack), steps_left(stack)) == (LARGE, [])
+
+
+def test_mistyped_size_is_corrected_before_volumes_grow(stack):
+    stack.apply(etcdStorage="400Gi")
+    stack.apply(etcdStorage="1Gi")
+    assert (limits(stack), steps_left(stack)) == (SMALL, [])
+
+
+def test_preview_changes_nothing(expansion, stack):
+    before = stack.kubectl("get", "statefulset/etcd", "--output=jsonpath={.metadata.uid}"), sizes(stack)
+    stack.preview(etcdStorage="4Gi")
+    assert (stack.kubectl("get", "statefulset/etcd", "--output=jsonpath={.metadata.uid}"), sizes(stack)) == before
+
+
+@pytest.mark.parametrize("changes", [1, *(pytest.param(number, marks=pytest.mark.long) for number in range(2, 6))])
+def test_next_up_finishes_interrupted_growth(expansion, stack, changes):
+    """The growth deletes the StatefulSet, creates it, restores its field managers, and expands three claims."""
+    pods, request, done = uids(stack, "etcd"), Cluster.request, []
+
+    def interrupted(cluster, method, path, *arguments):
+        if method != "GET" and re.search("statefulsets|persistentvolumeclaims", path) and "dryRun" not in path:
+            if len(done) == changes:
+                raise CommandError("the connection is lost")
+            done.append(path)
+        return request(cluster, method, path, *arguments)
+
+    with patch.object(Cluster, "request", interrupted), pytest.raises(CommandError, match="the connection is lost"):
+        stack.up(etcdStorage="4Gi")
+    assert [*volumes.missing_stateful_sets(stack.kube, stack.namespace), *steps_left(stack)]
+
+    stack.apply()
+    assert (limits(stack), [*sizes(stack).values()], uids(stack, "etcd")) == (LARGE, [4, 4, 4], pods)
+
+
+def test_stateful_set_stays_if_new_one_is_denied(stack):
+    stack.kubectl("create", "quota", "none", "--hard=count/statefulsets.apps=0")
+    wait_for("the quota applies", lambda: stack.kubectl("get", "quota/none", "--output=jsonpath={.status.used}"))
+    with pytest.raises(CommandError, match="exceeded quota"):
+        stack.up(etcdStorage="4Gi")
+    assert volumes.read(stack.kube, stack.namespace, "etcd").wanted_size == "1Gi"

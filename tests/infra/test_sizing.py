@@ -1,0 +1,49 @@
+"""Warnings and timeouts that follow from the configured sizes."""
+
+import re
+
+import pulumi
+import pytest
+import yaml
+
+from tests.docs.pages import ROOT
+from tests.infra.configs import dev_config
+from tests.infra.program_run import run_program
+
+LARGE = {"etcdStorage": "5Gi", "etcdMemoryLimit": "4Gi"}
+ENOUGH = {"backupMemoryLimit": "99Gi", "snapshotStorage": "999Gi"}
+
+
+def warnings_for(settings, monkeypatch):
+    warnings = []
+    monkeypatch.setattr(pulumi.log, "warn", lambda text, *_: warnings.append(text))
+    run_program(dev_config() | settings)
+    return warnings
+
+
+def test_defaults_and_checklist_fit_together(monkeypatch):
+    page = (ROOT / "docs/production.md").read_text()
+    checklist = yaml.safe_load(page.partition("```yaml\n")[2].partition("```")[0])["config"]
+    sizes = {key.partition(":")[2]: value for key, value in checklist.items() if re.search("Storage|Memory", key)}
+    assert warnings_for({}, monkeypatch) == warnings_for(sizes, monkeypatch) == []
+
+
+@pytest.mark.parametrize(
+    ("settings", "key"),
+    [
+        ({**LARGE, **ENOUGH, "backupMemoryLimit": "2Gi"}, "backupMemoryLimit"),
+        ({**LARGE, **ENOUGH, "snapshotStorage": "5Gi"}, "snapshotStorage"),
+        ({**ENOUGH, "etcdStorage": "32Gi", "etcdMemoryLimit": "32Gi"}, "etcdMemoryLimit"),
+        ({**LARGE, **ENOUGH, "etcdCpuLimit": "250m"}, "etcdMemoryLimit"),
+    ],
+)
+def test_suggested_size_ends_the_warning(monkeypatch, settings, key):
+    [warning] = warnings_for(settings, monkeypatch)
+    assert key in warning
+    assert warnings_for(settings | {key: re.findall(r"\d+Mi", warning)[-1]}, monkeypatch) == []
+
+
+def test_update_timeout_grows_with_the_capacity():
+    """With the checklist's sizes, one member has needed 130 s to start."""
+    members = run_program(dev_config() | LARGE).find("kubernetes:apps/v1:StatefulSet", "etcd")
+    assert int(members.options.customTimeouts.update.removesuffix("s")) > 3 * 2 * 130
