@@ -87,8 +87,8 @@ model: .venv/installed ## test the protocol and the controller with 300,000 rand
 	@$(call TRY,tests.app.counter.protocol.explore)
 	@$(call TRY,tests.app.controller.explore)
 
-chaos: .venv/installed ## inject faults, and check that the counter stays exact and available (half an hour; creates its own local cluster)
-	@$(PYTHON) -m chaos
+chaos: .venv/installed ## inject faults, and check that the counter stays exact and available (half an hour; creates its own local cluster; FILL=keys or counters fills the capacity first)
+	@$(PYTHON) -m chaos $${FILL:+--fill="$$FILL"}
 
 bench: .venv/installed ## measure how fast the counter is, alone and compared with others (half an hour; creates its own local cluster)
 	@$(PYTHON) -m bench

@@ -7,11 +7,14 @@ removed. Finally, the whole deployment is lost, and is recovered from a bucket.
 After each fault, the command prints the time until the system was healthy again, the longest time without a successful
 increment, the number of failed requests, and how many seconds of increments were lost. The goals are in parentheses.
 The command fails if a goal is missed, or if the count is not exact. Running all faults takes 30 minutes.
+
+With --fill, the deployment is full before the first fault. The goals for waiting times then grow with the data.
 """
 
 import argparse
 import sys
 from contextlib import ExitStack
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 
@@ -19,20 +22,48 @@ from chaos import picture
 from chaos.cluster_loss import with_bucket
 from chaos.experiment import CLIENTS, KEYED_CLIENTS, Episode, run_episode
 from chaos.faults import FAULTS
+from chaos.fill import KINDS, admit_keys, fill
 from chaos.history import answered
 from chaos.system import temporary_system
 from ha_counter.errors import CommandError
 from local.layout import DEFAULT_SIZE, MAX_SIZE, ZONES
+from ops.stack_config import parse_setting
 from tools.arguments import Parser
 
 RESULTS = Path(__file__).parent / "results"
+
+# The faults in which pods have to load the data.
+_FAULTS_WHEN_FULL = "replica-killed,etcd-rolled,volume-lost,all-volumes-lost"
+
+# Without a pause, the clients would leave the members of a small machine hardly any CPU time to load their data.
+_PAUSE_WHEN_FULL = 0.5
+
+# For each this many keys or counters, a recovery may take as long again as in an empty deployment.
+_ENTRIES_PER_SLOWDOWN = 1_000_000
 
 
 def main() -> int:
     parser = Parser(prog="python -m chaos", description=__doc__)
     names = ",".join(fault.name for fault in FAULTS)
     parser.add_argument(
-        "--faults", default=names, metavar="NAME,...", help="the faults to inject, in this order (default: %(default)s)"
+        "--faults",
+        metavar="NAME,...",
+        help=f"the faults to inject, in this order (default: {names}; with --fill: {_FAULTS_WHEN_FULL})",
+    )
+    parser.add_argument("--fill", choices=KINDS, help="first fill the capacity with idempotency keys or with counters")
+    parser.add_argument(
+        "--pause",
+        type=float,
+        metavar="SECONDS",
+        help=f"how long each client waits after an increment (default: 0, or {_PAUSE_WHEN_FULL} with --fill)",
+    )
+    parser.add_argument(
+        "--config",
+        action="append",
+        type=parse_setting,
+        default=[],
+        metavar="KEY=VALUE",
+        help="a setting of the deployment, such as etcdStorage=5Gi",
     )
     parser.add_argument(
         "--keyed",
@@ -58,12 +89,22 @@ def main() -> int:
 
 def _run(arguments: argparse.Namespace) -> None:
     known = {fault.name: fault for fault in FAULTS}
-    names = arguments.faults.split(",")
+    names = (arguments.faults or (_FAULTS_WHEN_FULL if arguments.fill else ",".join(known))).split(",")
     if unknown := set(names) - known.keys():
         raise CommandError(f"--faults: unknown fault {', '.join(map(repr, unknown))}; choose from {', '.join(known)}")
     episodes: list[Episode] = []
-    with temporary_system("ha-counter-chaos", arguments.nodes) as deployed, ExitStack() as bucket:
-        system = deployed
+    with (
+        temporary_system("ha-counter-chaos", arguments.nodes, dict(arguments.config)) as deployed,
+        ExitStack() as bucket,
+    ):
+        pause = (_PAUSE_WHEN_FULL if arguments.fill else 0) if arguments.pause is None else arguments.pause
+        system, slowdown = replace(deployed, pause=pause), 1.0
+        if arguments.fill:
+            number = fill(system, arguments.fill)
+            print(f"filled with {number:,} {arguments.fill}", flush=True)
+            slowdown += number / _ENTRIES_PER_SLOWDOWN
+            system = replace(system, timeout=system.timeout * slowdown)
+            admit_keys(system)
         system.wait_until_healthy()
         print(
             "\n| fault (goals) | lasts, s | gap, s | errors | lost, s | count |\n|---|---|---|---|---|---|", flush=True
@@ -71,7 +112,7 @@ def _run(arguments: argparse.Namespace) -> None:
         for name in names:
             if known[name].needs_bucket and system.bucket is None:
                 system = bucket.enter_context(with_bucket(system))
-            episode = run_episode(system, known[name], arguments.keyed)
+            episode = run_episode(system, known[name].with_data(slowdown), arguments.keyed)
             episodes.append(episode)
             cells = [episode.fault.title, *map(str, episode.measurements), "; ".join(episode.problems) or "exact"]
             print(f"| {' | '.join(cells)} |", flush=True)

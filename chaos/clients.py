@@ -13,7 +13,6 @@ from contextlib import contextmanager
 from chaos.history import Answer
 from chaos.system import System
 from ha_counter.errors import CommandError
-from tools.waiting import TIMEOUT
 
 # Client request timeout, in seconds. A replica responds within three seconds, at least with an error.
 REQUEST_TIMEOUT = 4.0
@@ -49,11 +48,11 @@ def incrementing(
 
     def run_client(number: int) -> None:
         client = _Client(system, number, path, timeout)
-        while not finished.is_set():
+        while not finished.wait(system.pause):
             increment = uuid.uuid4().hex
             if number < keyed:
                 for _ in range(2):
-                    _increment_with_key(client, increment, answers)
+                    _increment_with_key(client, increment, answers, system.timeout)
             else:
                 answer, _ = client.increment_once(increment, query="" if above is None else f"?above={max(highest)}")
                 highest[number] = max(highest[number], answer.value)
@@ -71,22 +70,23 @@ def incrementing(
             client.result()
 
 
-def _increment_with_key(client: "_Client", key: str, answers: list[Answer]) -> None:
+def _increment_with_key(client: "_Client", key: str, answers: list[Answer], timeout: float) -> None:
     """Retry a request with the same Idempotency-Key until the outcome is final.
 
     The outcome is final if the request returns a value (200), its value is lost (409), or its limit is reached (412).
+    The client also gives up if the capacity is used up (429).
     Raises CommandError if there is no final outcome in time.
     """
-    deadline = time.monotonic() + TIMEOUT
+    deadline = time.monotonic() + timeout
     while time.monotonic() < deadline:
         answer, status = client.increment_once(key, {"Idempotency-Key": key})
         answers.append(answer)
         if status in (http.client.OK, http.client.CONFLICT):
             return
         time.sleep(_BACKOFF)
-        if status == http.client.PRECONDITION_FAILED:
+        if status in (http.client.PRECONDITION_FAILED, http.client.TOO_MANY_REQUESTS):
             return
-    raise CommandError(f"no value for the idempotency key {key} within {TIMEOUT:.0f} s")
+    raise CommandError(f"no value for the idempotency key {key} within {timeout:.0f} s")
 
 
 class _Client:

@@ -2,7 +2,6 @@
 
 import json
 import random
-import shutil
 import signal
 import sys
 import tempfile
@@ -12,15 +11,12 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-import yaml
-
 from chaos import processes
 from chaos.clients import incrementing
 from chaos.history import Answer, answered
-from chaos.system import Bucket, System
+from chaos.system import Bucket, System, copy_project
 from local.garage import BUCKET, REGION, running_garage
-from ops.stack_config import PROJECT, PROJECT_FOLDER, read_stack_file
-from tools import commands, files
+from tools import commands
 from tools.waiting import TIMEOUT, wait_for
 
 # Seconds of increments that may be lost with the deployment.
@@ -34,7 +30,7 @@ _COUNTING_TIME = (12.0, 15.0)
 # The name of a counter that is incremented only before the loss, so that its total afterwards is exactly the restored
 # total. The other clients can't reliably observe their restored total, because their first requests after the loss may
 # time out.
-_WITNESS = "witness"
+WITNESS = "witness"
 
 
 @contextmanager
@@ -54,21 +50,11 @@ def with_bucket(system: System) -> Iterator[System]:
             "offsiteAccessKeyId": server.access_key_id,
             "offsiteSecretAccessKey": server.secret_access_key,
         }
-        project = _copy_project(Path(folder, "project"), system.target.config.stack, settings)
+        project = copy_project(system.project, Path(folder, "project"), system.target.config.stack, settings)
         _deploy(system, project)
         _wait_for_copy(system)
         yield replace(system, bucket=Bucket(server, project))
-        _deploy(system, PROJECT_FOLDER)
-
-
-def _copy_project(copy: Path, stack: str, settings: dict[str, str]) -> Path:
-    """Copy the project, add `settings` to the stack's config in the copy, and return the copy's folder."""
-    shutil.copytree(PROJECT_FOLDER, copy, ignore=shutil.ignore_patterns(".git", ".venv", "*_cache", "__pycache__"))
-    (copy / ".venv").symlink_to(PROJECT_FOLDER / ".venv")
-    content = read_stack_file(stack)
-    content["config"] |= {f"{PROJECT}:{key}": value for key, value in settings.items()}
-    files.write(copy / f"Pulumi.{stack}.yaml", yaml.safe_dump(content))
-    return copy
+        _deploy(system, system.project)
 
 
 def _deploy(system: System, project: Path) -> None:
@@ -94,7 +80,7 @@ def lose_cluster(system: System, outage: float = 0) -> float:
     the backup service has caught up with its uploads.
     """
     assert system.bucket is not None, "call this in `with_bucket`"
-    with incrementing(system, 1, path=f"/increment/{_WITNESS}") as answers:
+    with incrementing(system, 1, path=f"/increment/{WITNESS}") as answers:
         if outage:
             system.bucket.server.stop()
             time.sleep(outage)
@@ -104,7 +90,7 @@ def lose_cluster(system: System, outage: float = 0) -> float:
             time.sleep(random.uniform(*_COUNTING_TIME))
         _delete_namespaces(system)
     _deploy(system, system.bucket.project)
-    restored = wait_for("the restored total", lambda: system.get_json(f"/fetch/{_WITNESS}"))
+    restored = wait_for("the restored total", lambda: system.get_json(f"/fetch/{WITNESS}"))
     return seconds_lost(answered(answers), restored["value"])
 
 

@@ -4,6 +4,7 @@ import json
 import time
 from collections import Counter
 from dataclasses import dataclass, replace
+from pathlib import Path
 
 from chaos.clients import incrementing
 from chaos.faults import Fault
@@ -14,7 +15,7 @@ from tools.waiting import wait_for
 # How many clients there are, and how many of them use Idempotency-Keys by default.
 CLIENTS, KEYED_CLIENTS = 50, 5
 
-# The experiment continues until at least this many increments have succeeded.
+# Unless clients pause, the experiment continues until at least this many increments have succeeded.
 MIN_INCREMENTS = 6_000
 
 # At least this many increments must succeed before the fault, and again after it. With fewer, the fault might go
@@ -74,6 +75,7 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
     before, orders_before = system.fetch_total(), system.fetch_total(f"/fetch/{ORDERS}")
     tickets_before = system.fetch_total(f"/fetch/{TICKETS}")
     invoices_before = system.fetch_total(f"/fetch/{INVOICES}")
+    kills_before = _out_of_memory_kills()
     limit = tickets_before + TICKETS_FOR_SALE
     with (
         incrementing(system, 5, keyed=5, path=f"/increment/{TICKETS}?limit={limit}") as tickets,
@@ -86,7 +88,7 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
         known_loss = fault.inject(system) or 0.0
         system.wait_until_healthy()
         recovered_at = time.monotonic()
-        enough = max(MIN_INCREMENTS, len(answered(answers)) + INCREMENTS_AROUND_FAULT)
+        enough = max(0 if system.pause else MIN_INCREMENTS, len(answered(answers)) + INCREMENTS_AROUND_FAULT)
         wait_for("increments after the fault", lambda: len(answered(answers)) > enough)
         wait_for("an invoice after the fault", lambda: any(one.sent_at > recovered_at for one in answered(invoices)))
     verdict = examine(answers, before, system.fetch_total())
@@ -102,6 +104,8 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
         *_duplicate_invoices(invoices, invoices_before),
         *_differences(system),
     ]
+    if kills := _out_of_memory_kills() - kills_before:
+        problems.append(f"{kills} processes ran out of memory")
     has_new_epoch = len({answer.count_epoch for answer in answered(answers)}) > 1
     if has_new_epoch and not fault.max_lost:
         problems.append("a new count epoch began unexpectedly")
@@ -115,6 +119,12 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
         Measurement(max(known_loss, max(lost_at, default=0) - min(lost_at, default=0)), fault.max_lost),
     ]
     return Episode(fault, started_at, recovered_at, answers, problems, measurements)
+
+
+def _out_of_memory_kills() -> int:
+    """Return how many processes the kernel has killed for lack of memory. A deleted pod's status would not show it."""
+    statistics = dict(line.split() for line in Path("/proc/vmstat").read_text(encoding="utf-8").splitlines())
+    return int(statistics["oom_kill"])
 
 
 def _duplicate_invoices(invoices: list[Answer], before: int) -> list[str]:
@@ -133,8 +143,10 @@ def _differences(system: System) -> list[str]:
     The comparison uses each member's hash of all etcd keys and their revisions.
     """
 
+    timeout = f"--command-timeout={system.timeout:.0f}s"
+
     def hashes() -> set[int]:
-        listed = json.loads(system.etcdctl("endpoint", "hashkv", "--cluster", "--write-out=json"))
+        listed = json.loads(system.etcdctl("endpoint", "hashkv", "--cluster", "--write-out=json", timeout))
         member_hashes = [member["HashKV"] for member in listed]
         revisions = {(one.get("compact_revision"), one.get("hash_revision")) for one in member_hashes}
         return {one["hash"] for one in member_hashes} if len(revisions) == 1 else set()

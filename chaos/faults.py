@@ -5,7 +5,7 @@ import json
 import signal
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
@@ -15,10 +15,7 @@ from chaos.damage import lower_total
 from chaos.system import Pod, System
 from local.layout import Node
 from tools.commands import run
-from tools.waiting import TIMEOUT, wait_for
-
-# Timeout for replacing all pods or members one after the other, in seconds.
-_ROLLOUT_TIMEOUT = 3 * TIMEOUT
+from tools.waiting import wait_for
 
 
 @dataclass(frozen=True)
@@ -36,6 +33,12 @@ class Fault:
     max_seconds: float | None = None  # until the system is healthy again
     max_lost: float = 0.0  # seconds of increments that may be lost; if 0, the count epoch must not change
     needs_bucket: bool = False  # whether the count survives only in the bucket, which starts a new count epoch
+    restores: bool = False  # whether clients wait until etcd has been restored
+
+    def with_data(self, slowdown: float) -> "Fault":
+        """Return this fault with goals for a deployment in which loading the data takes this many times as long."""
+        max_gap = self.max_gap * slowdown if self.max_gap and self.restores else self.max_gap
+        return replace(self, max_gap=max_gap, max_seconds=self.max_seconds and self.max_seconds * slowdown)
 
 
 def leader(system: System) -> Pod:
@@ -87,7 +90,7 @@ def _hang(system: System, pods: list[Pod], seconds: float) -> None:
 
 def _roll_replicas(system: System) -> None:
     system.kubectl("rollout", "restart", "deployment/counter-deployment")
-    system.kubectl("rollout", "status", "deployment/counter-deployment", f"--timeout={_ROLLOUT_TIMEOUT:.0f}s")
+    system.kubectl("rollout", "status", "deployment/counter-deployment", f"--timeout={3 * system.timeout:.0f}s")
 
 
 def _roll_members(system: System, hanging: Sequence[int] = ()) -> None:
@@ -98,7 +101,7 @@ def _roll_members(system: System, hanging: Sequence[int] = ()) -> None:
         )
         for field, value in {"observedGeneration": generation, "updatedReplicas": 3, "readyReplicas": 3}.items():
             condition = f"--for=jsonpath={{.status.{field}}}={value}"
-            system.kubectl("wait", "statefulset/etcd", condition, f"--timeout={_ROLLOUT_TIMEOUT:.0f}s")
+            system.kubectl("wait", "statefulset/etcd", condition, f"--timeout={3 * system.timeout:.0f}s")
 
 
 def _number(member: Pod) -> int:
@@ -214,7 +217,7 @@ def resize(system: System, members: int) -> None:
     endpoints = ",".join(f"https://etcd{member}:2379" for member in range(members))
     patch = json.dumps({"data": {"members": str(members), "endpoints": endpoints}})
     system.kubectl("patch", "configmap", "etcd-config", "--type=merge", f"--patch={patch}")
-    wait_for(f"{members} members that vote", lambda: system.has_members(members), _ROLLOUT_TIMEOUT)
+    wait_for(f"{members} members that vote", lambda: system.has_members(members), 3 * system.timeout)
     wait_for(f"{members} volumes", lambda: len(_volumes(system)) == members)
 
 
@@ -257,13 +260,14 @@ FAULTS = (
     # etcd accepts no writes while there is an alarm.
     Fault("data-damaged", "the total changes on the leader's disk", _change_total, max_gap=10, max_seconds=120),
     Fault("resized", "five members, then three", _resize_and_back, max_gap=1, max_errors=0),
-    Fault("all-volumes-lost", "all volumes are lost", lambda it: lose_volumes(it, it.pods("etcd")), max_gap=60),
+    Fault("all-volumes-lost", "all volumes are lost", lambda it: lose_volumes(it, it.pods("etcd")), 60, restores=True),
     Fault(
         "all-lost",
         "all volumes and replicas are lost",
         lambda it: lose_volumes(it, it.pods("etcd"), it.pods("counter")),
         max_gap=60,
         max_lost=1,
+        restores=True,
     ),
     *(
         Fault(name, title, inject, max_gap=None, max_lost=MAX_LOST, needs_bucket=True)

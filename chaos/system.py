@@ -2,15 +2,18 @@
 
 import json
 import os
+import shutil
 import sys
+import tempfile
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 import requests
+import yaml
 
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import is_ready
@@ -20,9 +23,9 @@ from local.garage import Garage
 from local.layout import DEFAULT_SIZE, Layout, find_or_create
 from ops import stack_config
 from ops.target import Target, local_target
-from tools import commands, locks
+from tools import commands, files, locks
 from tools.folders import cache_root
-from tools.waiting import wait_for
+from tools.waiting import TIMEOUT, wait_for
 
 # The number of pods of each workload in a healthy deployment.
 POD_COUNTS = {"etcd": 3, "counter": 3, "etcd-backup": 1, "etcd-controller": 1}
@@ -40,12 +43,19 @@ class Bucket:
 
 @dataclass(frozen=True)
 class System:
-    """A deployed counter and its node port. Requests send `token` as a bearer token, unless it is empty."""
+    """A deployed counter and its node port. Requests send `token` as a bearer token, unless it is empty.
+
+    `project` is the folder from which the counter was deployed. `timeout` is how many seconds it gets to recover.
+    `pause` is the seconds that clients wait after each increment.
+    """
 
     target: Target
     port: int
     token: str = field(default="", repr=False)
     bucket: Bucket | None = None
+    project: Path = stack_config.PROJECT_FOLDER
+    timeout: float = TIMEOUT
+    pause: float = 0.0
 
     @property
     def layout(self) -> Layout:
@@ -140,8 +150,8 @@ class System:
         Raises CommandError with pods and events that may explain the failure.
         """
         try:
-            wait_for("all pods ready", self._has_all_pods)
-            wait_for("three members that vote", lambda: self.has_members(3))
+            wait_for("all pods ready", self._has_all_pods, self.timeout)
+            wait_for("three members that vote", lambda: self.has_members(3), self.timeout)
             wait_for(
                 "members that replicas can reach",
                 lambda: all(one["votes"] for one in self.get_json("/status")["members"]),
@@ -165,7 +175,7 @@ class System:
             receipts = self.etcdctl("get", "w/", "--prefix", "--keys-only").split()
             return len(receipts) == len(self.pods("counter"))
 
-        wait_for("a complete journal", is_journal_current)
+        wait_for("a complete journal", is_journal_current, self.timeout)
         wait_for("one receipt for each replica", has_one_receipt_each)
 
     def _has_all_pods(self) -> bool:
@@ -175,25 +185,38 @@ class System:
 
 
 @contextmanager
-def temporary_system(cluster: str, nodes: int = DEFAULT_SIZE) -> Iterator[System]:
+def temporary_system(cluster: str, nodes: int = DEFAULT_SIZE, settings: Mapping[str, str] = {}) -> Iterator[System]:
     """Deploy a counter on a local cluster that is created for the block, and destroyed after it.
 
-    The stack is `bench`, whose pods leave capacity for other pods on a small machine. Raises CommandError.
+    The stack is `bench`, whose pods leave capacity for other pods on a small machine. `settings` are added to its
+    config. Raises CommandError.
     """
-    with locks.held(cache_root() / f"{cluster}.lock"):
-        _run_stack_command(cluster, "destroy", "--yes")  # clean up after an aborted run
+    with locks.held(cache_root() / f"{cluster}.lock"), tempfile.TemporaryDirectory() as folder:
+        project = stack_config.PROJECT_FOLDER
+        if settings:
+            project = copy_project(project, Path(folder, "project"), "bench", settings)
+        _run_stack_command(project, cluster, "destroy", "--yes")  # clean up after an aborted run
         try:
             layout = find_or_create(cluster, nodes)
-            _run_stack_command(cluster, "up")
+            _run_stack_command(project, cluster, "up")
             layout.set_environment()
             target = local_target("bench", layout)
-            yield System(target, int(target.config["nodePort"]))
+            yield System(target, int(target.config["nodePort"]), project=project)
         finally:
-            _run_stack_command(cluster, "destroy", "--yes")
+            _run_stack_command(project, cluster, "destroy", "--yes")
 
 
-def _run_stack_command(cluster: str, command: str, *options: str) -> None:
+def copy_project(project: Path, copy: Path, stack: str, settings: Mapping[str, str]) -> Path:
+    """Copy a project, add `settings` to the stack's config in the copy, and return the copy's folder."""
+    shutil.copytree(project, copy, ignore=shutil.ignore_patterns(".git", ".venv", "*_cache", "__pycache__"))
+    (copy / ".venv").symlink_to(project / ".venv")
+    stack_file = copy / f"Pulumi.{stack}.yaml"
+    content = yaml.safe_load(stack_file.read_text(encoding="utf-8"))
+    content["config"] |= {f"{stack_config.PROJECT}:{key}": value for key, value in settings.items()}
+    files.write(stack_file, yaml.safe_dump(content))
+    return copy
+
+
+def _run_stack_command(project: Path, cluster: str, command: str, *options: str) -> None:
     arguments = [sys.executable, "-m", "ops.stack", command, f"--cluster={cluster}", "--stack=bench", *options]
-    commands.run_interactive(
-        arguments, f"`{' '.join(arguments[1:])}` failed; see above", cwd=stack_config.PROJECT_FOLDER
-    )
+    commands.run_interactive(arguments, f"`{' '.join(arguments[1:])}` failed; see above", cwd=project)

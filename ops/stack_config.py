@@ -154,14 +154,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--config",
         action="append",
-        type=_parse_setting,
+        type=parse_setting,
         default=[],
         metavar="KEY=VALUE",
         help="override a value of the stack file",
     )
 
 
-def _parse_setting(text: str) -> tuple[str, str]:
+def parse_setting(text: str) -> tuple[str, str]:
     key, separator, value = text.partition("=")
     if not separator:
         raise argparse.ArgumentTypeError(f"{text!r} must be KEY=VALUE")

@@ -20,7 +20,7 @@ def wait_for(description: str, poll: Callable[[], _Value | None], timeout: float
     A CommandError from `poll` is retried too, because calls such as `kubectl exec` may fail on a busy machine. After
     `timeout` seconds, raises CommandError with `description` and the last call's error.
     """
-    deadline = time.monotonic() + timeout
+    started_at = time.monotonic()
     while True:
         reason = ""
         try:
@@ -28,6 +28,8 @@ def wait_for(description: str, poll: Callable[[], _Value | None], timeout: float
                 return value
         except CommandError as error:
             reason = f" ({error})"
-        if time.monotonic() > deadline:
+        elapsed = time.monotonic() - started_at
+        if elapsed > timeout:
             raise CommandError(f"timed out after {timeout:.0f} s waiting for: {description}{reason}")
-        time.sleep(INTERVAL)
+        # Poll less often during a long wait, because a poll may take CPU time from what it waits for.
+        time.sleep(max(INTERVAL, elapsed / 50))

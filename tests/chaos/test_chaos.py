@@ -10,7 +10,18 @@ from chaos import __main__ as command
 from chaos.cluster_loss import seconds_lost
 from chaos.experiment import Episode, Measurement, _duplicate_invoices
 from chaos.history import Answer
+from chaos.system import System
 from ha_counter.errors import CommandError
+
+EMPTY = {"fill": None, "config": [], "pause": None}
+
+
+class HealthySystem(System):
+    def wait_until_healthy(self):
+        pass
+
+
+SYSTEM = HealthySystem(Mock(), 0)
 
 
 @pytest.mark.parametrize(
@@ -23,13 +34,13 @@ def test_chaos_fails_if_inexact_or_goal_missed(tmp_path, monkeypatch, problems, 
 
     for name, replacement in {
         "run_episode": run_episode,
-        "temporary_system": lambda *_: nullcontext(Mock()),
+        "temporary_system": lambda *_: nullcontext(SYSTEM),
         "picture": Mock(),
     }.items():
         monkeypatch.setattr(command, name, replacement)
     monkeypatch.setattr(command, "RESULTS", tmp_path)
     with nullcontext() if is_success else pytest.raises(CommandError, match="a goal was missed: leader-killed"):
-        command._run(Namespace(faults="leader-killed", keyed=5, nodes=3, name="test"))
+        command._run(Namespace(faults="leader-killed", keyed=5, nodes=3, name="test", **EMPTY))
 
 
 def test_losses_in_a_row_share_one_bucket(tmp_path, monkeypatch):
@@ -40,11 +51,13 @@ def test_losses_in_a_row_share_one_bucket(tmp_path, monkeypatch):
         return Episode(fault, 0, 1, [], [], [])
 
     monkeypatch.setattr(command, "run_episode", run_episode)
-    monkeypatch.setattr(command, "temporary_system", lambda *_: nullcontext(Mock(bucket=None)))
+    monkeypatch.setattr(command, "temporary_system", lambda *_: nullcontext(SYSTEM))
     monkeypatch.setattr(command, "with_bucket", lambda _: nullcontext(Mock()))
     monkeypatch.setattr(command, "picture", Mock())
     monkeypatch.setattr(command, "RESULTS", tmp_path)
-    command._run(Namespace(faults="leader-killed,cluster-lost,cluster-lost-again", keyed=5, nodes=3, name="test"))
+    command._run(
+        Namespace(faults="leader-killed,cluster-lost,cluster-lost-again", keyed=5, nodes=3, name="test", **EMPTY)
+    )
 
     assert buckets[0] is None
     assert buckets[1] is buckets[2] is not None
