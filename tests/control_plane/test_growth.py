@@ -10,6 +10,10 @@ from ha_counter.checks import volumes
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Cluster
 from ha_counter.resources import volume_growth
+from ops.engine.listing import list_resources
+from ops.render import as_stream
+from tests.docs.pages import ROOT, script, steps
+from tests.ops.engine.small_programs import run_isolated
 from tools.waiting import wait_for
 
 GIB = 1024**3
@@ -72,6 +76,7 @@ def test_account_with_one_namespace_grows_volumes(expansion, new_stack, team):
     assert (limits(new_stack), steps_left(new_stack)) == (LARGE, [])
 
 
+@pytest.mark.long
 def test_printed_commands_finish_growth_without_expansion(stack, members, warnings, monkeypatch):
     monkeypatch.setattr("cli.deployed.cluster_record.controller_status", lambda *_: members.controller.status)
     pods = uids(stack, "etcd", "nfs")
@@ -107,12 +112,14 @@ def test_capacity_waits_for_slow_storage_driver(expansion, stack, monkeypatch):
     assert (limits(stack), steps_left(stack)) == (LARGE, [])
 
 
+@pytest.mark.long
 def test_mistyped_size_is_corrected_before_volumes_grow(stack):
     stack.apply(etcdStorage="400Gi")
     stack.apply(etcdStorage="1Gi")
     assert (limits(stack), steps_left(stack)) == (SMALL, [])
 
 
+@pytest.mark.long
 def test_preview_changes_nothing(expansion, stack):
     before = stack.kubectl("get", "statefulset/etcd", "--output=jsonpath={.metadata.uid}"), sizes(stack)
     stack.preview(etcdStorage="4Gi")
@@ -139,9 +146,40 @@ def test_next_up_finishes_interrupted_growth(expansion, stack, changes):
     assert (limits(stack), [*sizes(stack).values()], uids(stack, "etcd")) == (LARGE, [4, 4, 4], pods)
 
 
+@pytest.mark.long
 def test_stateful_set_stays_if_new_one_is_denied(stack):
     stack.kubectl("create", "quota", "none", "--hard=count/statefulsets.apps=0")
     wait_for("the quota applies", lambda: stack.kubectl("get", "quota/none", "--output=jsonpath={.status.used}"))
     with pytest.raises(CommandError, match="exceeded quota"):
         stack.up(etcdStorage="4Gi")
     assert volumes.read(stack.kube, stack.namespace, "etcd").wanted_size == "1Gi"
+
+
+@pytest.mark.long
+def test_documented_steps_grow_volumes_of_manifests(expansion, new_stack, tmp_path):
+    def render(**settings):
+        config = new_stack.target(etcdTls="false", snapshotVolume="none", **settings).config
+        return as_stream(run_isolated(lambda: list_resources(config)))
+
+    def apply(manifests):
+        (tmp_path / "all.yaml").write_text(manifests)
+        new_stack.kubectl("apply", "--server-side", f"--filename={tmp_path / 'all.yaml'}")
+
+    def run_step(number):
+        commands = script(steps(ROOT / "docs/operations.md", "With manifests")[number])
+        new_stack.shell(commands.replace("kubectl", f"kubectl --namespace {new_stack.namespace}"))
+
+    for zone in "abc":
+        new_stack.nodes.add(zone)
+    apply(render())
+    wait_for("ready members", lambda: [pod.is_ready for pod in new_stack.pods("etcd")] == [True] * 3)
+    pods = uids(new_stack, "etcd")
+
+    run_step(2)
+    apply(render().replace("  storage: 1Gi", "  storage: 4Gi"))
+    run_step(3)
+    wait_for("larger volumes", lambda: "have grown" in steps_left(new_stack)[0])
+    assert limits(new_stack) == SMALL
+    apply(render(etcdStorage="4Gi"))
+
+    assert (limits(new_stack), steps_left(new_stack), uids(new_stack, "etcd")) == (LARGE, [], pods)

@@ -152,3 +152,11 @@ def test_python_client_retries_until_it_has_a_value(server, python, monkeypatch)
     )
     assert (completed.stdout, completed.stderr[-500:]) == (f"{COUNTED}\n", "")
     assert server.requests == [PATH] * 5
+
+
+def test_python_client_outlasts_ten_minutes_of_errors(server):
+    """urllib3 makes a recursive call for each retry, so too many retries would fail, too."""
+    server.answers[PATH] = [*[Answer(b"", 503)] * 600, Answer(json.dumps({"value": COUNTED}).encode())]
+    no_waiting = "import time; time.sleep = lambda _: None"
+    script = f"{no_waiting}\n{client('python')}\nassert increment('{server.url}/increment') == {COUNTED}"
+    subprocess.run([sys.executable, "-c", script], timeout=TIMEOUT, check=True)

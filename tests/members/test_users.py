@@ -116,7 +116,7 @@ def test_increments_continue_while_users_are_set_up(member):
 def test_epoch_begins_with_data_that_have_users(member):
     with MemberClient(member.endpoint_for("controller")) as controller:
         set_up_users(controller.auth)
-        controller.transact(put(keys.TOTAL_PREFIX))
+        revision = controller.transact(put(keys.TOTAL_PREFIX)).header.revision
         [first_epoch] = controller.read(RangeRequest(key=keys.EPOCH)).kvs
     time.sleep(1)  # etcd writes new data to the database's file ten times a second
     member.kill()
@@ -131,4 +131,4 @@ def test_epoch_begins_with_data_that_have_users(member):
     with run_standalone(member.data_dir, first_member, identity) as etcd:
         [total], epoch = etcd.read_prefix("n/"), etcd.read("epoch")
     count_epoch = parse_epoch(first_epoch.value).count_epoch
-    assert (total.value, epoch) == (b"1", b"2 %d 1 %d" % (count_epoch, total.mod_revision))
+    assert (total.value, epoch) == (b"1", b"2 %d 1 %d" % (count_epoch, revision))

@@ -13,8 +13,8 @@ from ha_counter.config.settings import Settings
 # The annotation in which the members' StatefulSet tells commands how long to wait (see `member_start_seconds`).
 START_SECONDS_ANNOTATION = "ha-counter/start-seconds"
 
-# A member that receives the leader's data takes as long as this many starts. While etcd indexes the data, it retries
-# `publishV3` (etcdserver/server.go) without a pause, which takes most of its CPU time.
+# A member that receives the leader's data under load may take as long as this many starts, because of a busy loop in
+# etcd (see app/member/__main__.py).
 STARTS_PER_COPY = 5
 
 # A restore indexes the data in the backup service for a file or a bucket, and twice in the epoch's first member. Then

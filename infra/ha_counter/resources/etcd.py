@@ -1,7 +1,5 @@
 """The etcd cluster: one StatefulSet, a Service for each member and one for them all."""
 
-import math
-
 import pulumi
 from pulumi_kubernetes.apps import v1 as apps
 from pulumi_kubernetes.core import v1 as core
@@ -13,7 +11,7 @@ from ha_counter.config.quantities import parse_quantity
 from ha_counter.names import MEMBER_NAMES, PORTS, Workload
 from ha_counter.resources.backup import Backup
 from ha_counter.resources.controller import Controller
-from ha_counter.resources.pods import TLS_FOLDER, env_from_pod, http_probe, pod_template
+from ha_counter.resources.pods import TLS_FOLDER, env_from_cpu_limit, env_from_pod, http_probe, pod_template
 from ha_counter.resources.shared import SharedArgs, labels
 from ha_counter.resources.spread import spread_members
 from ha_counter.resources.update_strategy import migration_hooks
@@ -139,9 +137,7 @@ def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> 
             "BACKUP_URL": backup.url if backup else "",
             # Use a subdirectory, because the volume's root is owned by whichever user provisioned it.
             "DATA_DIR": "/var/lib/etcd/data",
-            # With one thread, etcd's busy loop (see `sizing.STARTS_PER_COPY`) would keep a new member from ever
-            # catching up under load. Without this variable, Go programs may use all of the node's CPUs.
-            "GOMAXPROCS": str(max(2, math.ceil(parse_quantity(shared.settings["etcd_cpu_limit"])))),
+            "GOMAXPROCS": env_from_cpu_limit(),
             # Without GOMEMLIMIT, Go's heap grows to twice the live memory, even beyond the container's limit.
             "GOMEMLIMIT": str(int(parse_quantity(shared.settings["etcd_memory_limit"]) * 9 / 10)),
             "QUOTA": shared.member_volume_size.apply(lambda size: str(sizing.quota(size))),
