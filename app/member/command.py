@@ -23,10 +23,6 @@ from service.tls import CONTROLLER_ROLE, MEMBER_ROLE, Identity, etcd_tls_flags
 # replicas at once, so some increments, and their clients, would have to wait.
 MAX_TRANSACTION_OPERATIONS = 500
 
-# A compaction reads all keys, and sleeps for 10 ms after each batch. With etcd's default of 1,000 keys, it would sleep
-# half of the time. A compaction that outlasts the interval stores no hash, so the corruption check would stop.
-_COMPACTION_BATCH_LIMIT = "--compaction-batch-limit=10000"
-
 
 @dataclass(frozen=True)
 class FirstMember:
@@ -110,7 +106,9 @@ def flags(name: str, data_dir: Path, urls: Mapping[str, str], peer_urls: Mapping
         # passed them.
         "--auto-compaction-mode=periodic",
         "--auto-compaction-retention=5m",
-        _COMPACTION_BATCH_LIMIT,
+        # A compaction reads all keys, and sleeps for 10 ms after each batch, by default of 1,000. If it outlasts the
+        # five minutes, the next one stores no hash, so the corruption check would stop.
+        "--compaction-batch-limit=10000",
         # Keep only the Raft log segments that etcd needs to start. By default it keeps five, which with the next one
         # take 384 MB, and leave no space to defragment the database on a small volume.
         "--max-wals=1",

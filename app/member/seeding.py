@@ -34,7 +34,7 @@ _MEMORY_SHARE_IN_MERGE = 0.75
 
 def begin_epoch(member: MemberSettings, data_dir: DataDir, order: Begin) -> None:
     """Create and activate the data dir of a new epoch. Raises DataOperationError, web.WebError and OSError."""
-    # The volume has space for only one of the member's data dirs beside the new one, and not for its Raft log.
+    # Beside the new data dir, the volume has space for only one old database, and not for its Raft log.
     if order.source == ASIDE_DATA:
         data_dir.discard()
     else:

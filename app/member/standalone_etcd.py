@@ -23,7 +23,7 @@ from service import versions
 from service.tls import Identity
 
 # Timeouts and polling interval, in seconds. etcd starts only once it has indexed all keys, so it gets one more second
-# for each _MIN_BYTES_PER_SECOND of its database. That is a twelfth of its speed on a busy CPU.
+# for each _MIN_BYTES_PER_SECOND of its database. That is a sixth of its speed on a busy CPU.
 _START_TIMEOUT = 600.0
 _MIN_BYTES_PER_SECOND = 500_000
 _REQUEST_TIMEOUT = 60.0

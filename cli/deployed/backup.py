@@ -4,7 +4,7 @@ from functools import partial
 
 from backup import commands
 from backup.commands import TIMEOUT, Call
-from ha_counter.config.sizing import STARTS_PER_RESTORE, restore_seconds
+from ha_counter.config.sizing import start_seconds_of
 from ha_counter.errors import CommandError
 from ha_counter.kube.objects import stateful_set
 from tools.kube.kube import Kube
@@ -28,7 +28,7 @@ def take_last_snapshot(kube: Kube, namespace: str) -> bool:
     members = kube.get(stateful_set(namespace))
     if members is None:
         return False
-    timeout = _LAST_SNAPSHOT_TIMEOUT + restore_seconds(members) / STARTS_PER_RESTORE
+    timeout = _LAST_SNAPSHOT_TIMEOUT + start_seconds_of(members)
     try:
         snapshot = commands.take_snapshot(backup_client(kube, namespace, timeout), "down")
     except CommandError as error:

@@ -31,7 +31,7 @@ _MAX_CAPACITY = 2 * 1024**3
 _BYTES_PER_COUNTER = 1024
 
 # Speeds on a busy CPU: the capacity that a starting member indexes, and the counters that a starting replica reads.
-_INDEXED_BYTES_PER_SECOND = 4_000_000
+_INDEXED_BYTES_PER_SECOND = 3_000_000
 _READ_COUNTERS_PER_SECOND = 40_000
 
 # etcd's default for the entries that the leader keeps, and the transactions per second of a busy deployment.
@@ -86,10 +86,14 @@ def catch_up_entries(settings: Settings) -> int:
     return max(_DEFAULT_CATCH_UP_ENTRIES, seconds * _ENTRIES_PER_SECOND)
 
 
+def start_seconds_of(workload: Mapping[str, Any] | None) -> int:
+    """Return `member_start_seconds` from the live StatefulSet, or 0 for another workload or an earlier release."""
+    return int((workload or {}).get("metadata", {}).get("annotations", {}).get(START_SECONDS_ANNOTATION, 0))
+
+
 def restore_seconds(workload: Mapping[str, Any] | None) -> int:
-    """Return how much longer a restore may take once the deployment is full. `workload` is the live StatefulSet."""
-    annotations = (workload or {}).get("metadata", {}).get("annotations", {})
-    return STARTS_PER_RESTORE * int(annotations.get(START_SECONDS_ANNOTATION, 0))
+    """Return how much longer a restore of the live StatefulSet's members may take once they are full."""
+    return STARTS_PER_RESTORE * start_seconds_of(workload)
 
 
 def replica_start_seconds(settings: Settings) -> int:

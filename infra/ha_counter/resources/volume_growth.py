@@ -26,7 +26,7 @@ from ha_counter.names import Workload
 
 # Seconds to wait for the storage driver, or for a deletion. The kubelet resizes file systems about once a minute.
 TIMEOUT = 300.0
-_POLL_INTERVAL = 0.2
+_POLL_INTERVAL = 0.5
 
 # Pulumi's provider takes over the fields of a manager with this name, so it can still remove them later.
 _FIELD_MANAGER = "pulumi-kubernetes"

@@ -33,7 +33,7 @@ AWAIT_ROLLOUT = {"pulumi.com/waitFor": f"jsonpath={{[?{_IS_ROLLED_OUT}]}}"}
 AWAIT_ROLLOUT_UNLESS_STOPPED = {"pulumi.com/waitFor": f"jsonpath={{[?{_IS_ROLLED_OUT} || $.spec.replicas == 0]}}"}
 
 # Enough seconds for a member to start with the largest capacity that `config/sizing.py` accepts without a warning.
-_START_SECONDS_IF_UNKNOWN = 600
+_START_SECONDS_IF_UNKNOWN = 720
 
 # The update strategy for a workload with a single pod. Kubernetes starts the new pod as soon as the old one is
 # terminating. With `Recreate`, it would wait until the old pod is gone, which never happens on a lost node.

@@ -203,6 +203,9 @@ class Member:
         if order.source and not source:
             return
         self.preparing = order, source
+        if order.source == ASIDE_DATA:
+            self.data_dir = None
+        self.replace_data_dir(None)
         if not self.world.rules.activates_when_complete:
             self.replace_data_dir(DataDir(None, order.epoch))
             self.data_dir.is_complete = False
