@@ -5,8 +5,8 @@ from pulumi.runtime.rpc import unwrap_rpc_secret
 
 from ha_counter.checks.neighbors import fixed_names
 from ha_counter.config.quantities import parse_quantity
-from ha_counter.kube.objects import PART_OF
 from ha_counter.config.sizing import quota
+from ha_counter.kube.objects import PART_OF
 from tests.docs.pages import blocks
 from tests.infra.configs import CONFIG_NAMES, config_run, dev_config
 from tests.infra.program_run import ROOT, SERVICE, run_program
