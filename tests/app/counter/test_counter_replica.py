@@ -132,7 +132,7 @@ def test_retry_gets_its_value_at_full_capacity(start, store):
     assert value_of(start().increment(key="old")) == 1
     replica = start()
     assert replica.epoch_state.result(result_key("", "old")) is None
-    replica.room.update(2 * SETTINGS.max_database_bytes)
+    replica.room.update(2 * SETTINGS.max_database_bytes, counters=0)
     revision = store.revision
 
     retry, new = replica.increment(key="old"), replica.increment(key="new")

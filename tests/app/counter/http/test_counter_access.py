@@ -218,7 +218,7 @@ def test_above_is_addition_only_for_new_counter(send, dependencies):
 
 def test_client_with_token_uses_the_reserve(send, store, replica):
     store.database_size = SETTINGS.max_database_bytes + 1
-    replica.room.update(store.database_size)
+    replica.room.update(store.database_size, counters=0)
     assert send("POST", "/increment/orders", "shop", **{"Idempotency-Key": "a"}).status == 200
 
 

@@ -36,7 +36,7 @@ def test_status_has_replicas_members_controller_and_backup(replica, store, reade
     store.database_size = SETTINGS.max_database_bytes * 9 // 10
     replica.increment().result()
     replica.increment("orders", by=7).result()  # not part of `count`
-    replica.room.update(store.database_size)
+    replica.room.update(store.database_size, counters=0)
     store.put(total_key("sold"), b"1,000")
     wait_until(lambda: replica.epoch_state.receipts and replica.epoch_state.invalid_totals)
     serve_metrics(unused_ports[1], CollectorRegistry(), None, {"/status": FakeStatus()})
