@@ -14,7 +14,7 @@ from types import MappingProxyType
 
 import requests
 
-from tools.waiting import wait_for
+from tools.waiting import TIMEOUT, wait_for
 
 CHECKOUT = Path(__file__).parents[2]
 
@@ -28,6 +28,8 @@ class Run:
     output: str = ""
     addresses = ("127.0.0.1",)
     headers = MappingProxyType({})
+    pause = 0.0
+    timeout = TIMEOUT
 
     def read(self):
         for line in self.process.stdout:
