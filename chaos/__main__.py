@@ -38,7 +38,7 @@ _FAULTS_WHEN_FULL = "replica-killed,etcd-rolled,volume-lost,all-volumes-lost"
 # Without a pause, the clients would leave the members of a small machine hardly any CPU time to load their data.
 _PAUSE_WHEN_FULL = 0.5
 
-# For each this many keys or counters, a recovery may take as long again as in an empty deployment.
+# Each million keys or counters adds an empty deployment's recovery time to the goals.
 _ENTRIES_PER_SLOWDOWN = 1_000_000
 
 
@@ -97,7 +97,8 @@ def _run(arguments: argparse.Namespace) -> None:
         temporary_system("ha-counter-chaos", arguments.nodes, dict(arguments.config)) as deployed,
         ExitStack() as bucket,
     ):
-        pause = (_PAUSE_WHEN_FULL if arguments.fill else 0) if arguments.pause is None else arguments.pause
+        default_pause = _PAUSE_WHEN_FULL if arguments.fill else 0
+        pause = default_pause if arguments.pause is None else arguments.pause
         system, slowdown = replace(deployed, pause=pause), 1.0
         if arguments.fill:
             number = fill(system, arguments.fill)

@@ -90,7 +90,7 @@ def _hang(system: System, pods: list[Pod], seconds: float) -> None:
 
 def _roll_replicas(system: System) -> None:
     system.kubectl("rollout", "restart", "deployment/counter-deployment")
-    system.kubectl("rollout", "status", "deployment/counter-deployment", f"--timeout={3 * system.timeout:.0f}s")
+    system.kubectl("rollout", "status", "deployment/counter-deployment", f"--timeout={system.rollout_timeout:.0f}s")
 
 
 def _roll_members(system: System, hanging: Sequence[int] = ()) -> None:
@@ -101,7 +101,7 @@ def _roll_members(system: System, hanging: Sequence[int] = ()) -> None:
         )
         for field, value in {"observedGeneration": generation, "updatedReplicas": 3, "readyReplicas": 3}.items():
             condition = f"--for=jsonpath={{.status.{field}}}={value}"
-            system.kubectl("wait", "statefulset/etcd", condition, f"--timeout={3 * system.timeout:.0f}s")
+            system.kubectl("wait", "statefulset/etcd", condition, f"--timeout={system.rollout_timeout:.0f}s")
 
 
 def _number(member: Pod) -> int:
@@ -217,7 +217,7 @@ def resize(system: System, members: int) -> None:
     endpoints = ",".join(f"https://etcd{member}:2379" for member in range(members))
     patch = json.dumps({"data": {"members": str(members), "endpoints": endpoints}})
     system.kubectl("patch", "configmap", "etcd-config", "--type=merge", f"--patch={patch}")
-    wait_for(f"{members} members that vote", lambda: system.has_members(members), 3 * system.timeout)
+    wait_for(f"{members} members that vote", lambda: system.has_members(members), system.rollout_timeout)
     wait_for(f"{members} volumes", lambda: len(_volumes(system)) == members)
 
 
@@ -260,7 +260,13 @@ FAULTS = (
     # etcd accepts no writes while there is an alarm.
     Fault("data-damaged", "the total changes on the leader's disk", _change_total, max_gap=10, max_seconds=120),
     Fault("resized", "five members, then three", _resize_and_back, max_gap=1, max_errors=0),
-    Fault("all-volumes-lost", "all volumes are lost", lambda it: lose_volumes(it, it.pods("etcd")), 60, restores=True),
+    Fault(
+        "all-volumes-lost",
+        "all volumes are lost",
+        lambda it: lose_volumes(it, it.pods("etcd")),
+        max_gap=60,
+        restores=True,
+    ),
     Fault(
         "all-lost",
         "all volumes and replicas are lost",

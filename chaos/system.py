@@ -58,6 +58,11 @@ class System:
     pause: float = 0.0
 
     @property
+    def rollout_timeout(self) -> float:
+        """The seconds for replacing all pods or members one after the other."""
+        return 3 * self.timeout
+
+    @property
     def layout(self) -> Layout:
         assert self.target.layout is not None, "only a local cluster has a layout"
         return self.target.layout

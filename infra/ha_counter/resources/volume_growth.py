@@ -38,8 +38,7 @@ Sizes = Mapping[str, str]
 def grow_volumes(
     settings: Settings, first_values: pulumi.Output[Mapping[str, str]], parent: pulumi.Resource | None
 ) -> pulumi.Output[int]:
-    """Grow the volumes to their configured sizes. Returns how many bytes all members' volumes then hold, at most the
-    configured size.
+    """Grow the volumes to their configured sizes. Return the bytes of the smallest member volume, up to that size.
 
     `first_values` are the stack's first settings, by config key. The deployment fails if a volume would have to shrink.
     """
