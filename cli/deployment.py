@@ -33,7 +33,11 @@ class Deployment:
     @property
     def flags(self) -> str:
         """The flags with which `ha-counter` and `kubectl` reach this deployment."""
-        return shlex.join([*chain(*self._cluster_flags().items()), "--namespace", self.namespace])
+        return self.flags_for(self.namespace)
+
+    def flags_for(self, namespace: str) -> str:
+        """Return the flags with which `ha-counter` and `kubectl` reach a namespace of this cluster."""
+        return shlex.join([*chain(*self._cluster_flags().items()), "--namespace", namespace])
 
     def kubectl_command(self, *words: str) -> str:
         """Return a `kubectl` command for this cluster, to suggest to the user."""

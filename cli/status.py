@@ -69,7 +69,7 @@ def print_status(deployment: Deployment, output_format: str = "table") -> int:
     problems = [
         *_scaling_problems(deployment),
         *volumes.missing_stateful_sets(deployment.kube, deployment.namespace),
-        *volumes.unfinished_growth(deployment.kube, deployment.namespace, deployment.flags),
+        *volumes.unfinished_growth(deployment.kube, deployment.namespace, deployment.flags_for),
         *rollouts.problems(deployment.kube, deployment.namespace),
         *lost_nodes.problems(deployment),
         *placement.problems(deployment),

@@ -46,7 +46,7 @@ def limits(stack):
 
 
 def steps_left(stack):
-    return [*volumes.unfinished_growth(stack.kube, stack.namespace, f"--namespace {stack.namespace}")]
+    return [*volumes.unfinished_growth(stack.kube, stack.namespace, stack.target().deployment.flags_for)]
 
 
 def uids(stack, *workloads):

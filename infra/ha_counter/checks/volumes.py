@@ -1,11 +1,11 @@
 """The sizes of the live volumes, and what is left of a growth. Functions that query the cluster raise CommandError."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 
 from ha_counter.config import sizing
-from ha_counter.config.quantities import parse_quantity
+from ha_counter.config.quantities import in_bytes
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Cluster, Object
 from ha_counter.kube.objects import is_part_of_counter, named, selector_of, volume_claims
@@ -47,10 +47,6 @@ def read(cluster: Cluster, namespace: str, workload: str) -> Volumes:
     return Volumes(volume_claims(cluster, namespace, workload), live if is_part_of_counter(live) else None)
 
 
-def in_bytes(size: str) -> int:
-    return int(parse_quantity(size))
-
-
 def requested_bytes(claim: Object) -> int:
     return in_bytes(_request(claim))
 
@@ -75,18 +71,20 @@ def missing_stateful_sets(cluster: Cluster, namespace: str) -> Iterator[str]:
                 )
 
 
-def unfinished_growth(cluster: Cluster, namespace: str, flags: str) -> Iterator[str]:
+def unfinished_growth(cluster: Cluster, namespace: str, flags_for: Callable[[str], str]) -> Iterator[str]:
     """Yield the steps that are left until all volumes have their configured size, and etcd uses that size.
 
-    `flags` select the context and the deployment's namespace, for `kubectl` and `ha-counter`.
+    `flags_for` returns the flags with which `kubectl` and `ha-counter` reach a namespace.
     """
+    flags = flags_for(namespace)
     for workload in (Workload.ETCD, Workload.NFS, Workload.BACKUP):
+        own_namespace = _namespace_of(workload, namespace)
         with suppress(CommandError):  # the user may lack permissions in this namespace
             volumes = read(cluster, namespace, workload)
             if workload == Workload.ETCD:
                 yield from _steps_for_members(volumes, flags)
-            elif cluster.list("v1", "Pod", _namespace_of(workload, namespace), selector_of(workload)):
-                yield from _steps_for_snapshots(volumes, workload, flags)
+            elif cluster.list("v1", "Pod", own_namespace, selector_of(workload)):
+                yield from _steps_for_snapshots(volumes, workload, flags, flags_for(own_namespace))
 
 
 def _steps_for_members(volumes: Volumes, flags: str) -> Iterator[str]:
@@ -104,8 +102,7 @@ def _steps_for_members(volumes: Volumes, flags: str) -> Iterator[str]:
         yield f"The members' volumes have grown to {size}. Run `pulumi up` to raise the capacity"
 
 
-def _steps_for_snapshots(volumes: Volumes, workload: Workload, flags: str) -> Iterator[str]:
-    own_flags = _namespace_of(workload, flags)  # the flags end with the namespace
+def _steps_for_snapshots(volumes: Volumes, workload: Workload, flags: str, own_flags: str) -> Iterator[str]:
     if small := volumes.smaller_than(volumes.wanted_size):
         commands = (
             f"kubectl delete pvc/data-nfs-0 pod/nfs-0 {own_flags} && "

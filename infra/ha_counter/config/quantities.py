@@ -17,3 +17,8 @@ def parse_quantity(quantity: str) -> Decimal:
     if match is None or match[2] not in _UNITS:
         raise ValueError(f"{quantity!r} is not a quantity")
     return Decimal(match[1]) * _UNITS[match[2]]
+
+
+def in_bytes(quantity: str) -> int:
+    """Return a quantity of memory or storage in bytes. Raises ValueError if it is invalid."""
+    return int(parse_quantity(quantity))

@@ -7,7 +7,7 @@ import math
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ha_counter.config.quantities import parse_quantity
+from ha_counter.config.quantities import in_bytes, parse_quantity
 from ha_counter.config.settings import Settings
 
 # The annotation in which the members' StatefulSet tells commands how long to wait (see `member_start_seconds`).
@@ -63,7 +63,7 @@ def database_capacity(volume: int, memory_limit: str) -> int:
     (measured), and if more than half of the memory is live, the garbage collector uses all CPUs. Slow clients may use a
     quarter more (app/counter/room.py).
     """
-    return min(quota(volume) * 6 // 10, int(parse_quantity(memory_limit) / 5))
+    return min(quota(volume) * 6 // 10, in_bytes(memory_limit) // 5)
 
 
 def max_upload(volume: int) -> int:
@@ -72,7 +72,7 @@ def max_upload(volume: int) -> int:
 
 
 def max_counters(settings: Settings) -> int:
-    return int(parse_quantity(settings["counter_memory_limit"]) / _BYTES_PER_COUNTER)
+    return in_bytes(settings["counter_memory_limit"]) // _BYTES_PER_COUNTER
 
 
 def member_start_seconds(settings: Settings) -> int:
@@ -113,13 +113,13 @@ def sizing_warnings(settings: Settings) -> Iterator[str]:
             f"check. Set etcdMemoryLimit to {_in_mebibytes(5 * ceiling)} or less{more_cpu}"
         )
     memory, needed = settings["backup_memory_limit"], _BACKUP_MEMORY_FACTOR * capacity
-    if settings["snapshot_volume"] != "none" and parse_quantity(memory) < needed:
+    if settings["snapshot_volume"] != "none" and in_bytes(memory) < needed:
         yield (
             f"backupMemoryLimit is {memory!r}, but {because}. To export or upload that much, the backup service needs "
             f"{_in_mebibytes(needed)} or more"
         )
     storage, needed = settings["snapshot_storage"], _SNAPSHOT_VOLUME_FACTOR * capacity
-    if snapshot_workload(settings) and parse_quantity(storage) < needed:
+    if snapshot_workload(settings) and in_bytes(storage) < needed:
         yield (
             f"snapshotStorage is {storage!r}, but {because}. To keep the newest twelve snapshots, the volume needs "
             f"{_in_mebibytes(needed)} or more"
@@ -134,7 +134,7 @@ def snapshot_workload(settings: Settings) -> str:
 
 
 def _capacity(settings: Settings) -> int:
-    return database_capacity(int(parse_quantity(settings["etcd_storage"])), settings["etcd_memory_limit"])
+    return database_capacity(in_bytes(settings["etcd_storage"]), settings["etcd_memory_limit"])
 
 
 def _usable_cpu(limit: str) -> float:

@@ -10,7 +10,7 @@ from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
 from ha_counter.checks.ownership import own_name
 from ha_counter.checks.volumes import SIZE_ANNOTATION
 from ha_counter.config import sizing
-from ha_counter.config.quantities import parse_quantity
+from ha_counter.config.quantities import in_bytes
 from ha_counter.config.settings import Settings
 from ha_counter.names import PORTS, Workload
 from ha_counter.resources.endpoints import Endpoints
@@ -135,7 +135,7 @@ def _restart_with(access_keys: core.Secret) -> dict[str, pulumi.Output[str]]:
 def _pods(
     shared: SharedArgs, endpoints: Endpoints, claim: pulumi.Input[str], access_keys: core.Secret | None
 ) -> core.PodTemplateSpecArgs:
-    volume_size = int(parse_quantity(shared.settings["etcd_storage"]))
+    volume_size = in_bytes(shared.settings["etcd_storage"])
     snapshots = core.PersistentVolumeClaimVolumeSourceArgs(claim_name=claim)
     return pod_template(
         shared,
@@ -156,7 +156,7 @@ def _pods(
             "LOG_LEVEL": shared.settings["backup_log_level"],
             # These two are for the temporary etcd process that opens an uploaded snapshot or creates an export.
             "GOMAXPROCS": env_from_cpu_limit(),
-            "GOMEMLIMIT": str(int(parse_quantity(shared.settings["backup_memory_limit"]) * 6 / 10)),
+            "GOMEMLIMIT": str(in_bytes(shared.settings["backup_memory_limit"]) * 6 // 10),
             **(_bucket_variables(shared.settings, access_keys) if access_keys else {}),
         },
         mounts={"snapshots": "/snapshots"},
@@ -166,7 +166,7 @@ def _pods(
         scratch={"/scratch": str(volume_size * 4)},
         # GKE Autopilot lowers the limit to the request, so the request must cover all four copies. Each copy is at most
         # a quarter of a member's volume, and the etcd process that opens a copy needs 128 MiB for its Raft log.
-        scratch_request=min(volume_size + int(parse_quantity("128Mi")), _MAX_SCRATCH_REQUEST),
+        scratch_request=min(volume_size + in_bytes("128Mi"), _MAX_SCRATCH_REQUEST),
         # Neither probe depends on etcd or the volume. The backup service keeps serving without them, and restarting it
         # would not repair them.
         readiness=http_probe("/healthz", every=3, failures=3, timeout=3),

@@ -7,7 +7,7 @@ from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
 
 from ha_counter.config import sizing
 from ha_counter.config.outputs import resolved
-from ha_counter.config.quantities import parse_quantity
+from ha_counter.config.quantities import in_bytes
 from ha_counter.names import MEMBER_NAMES, PORTS, Workload
 from ha_counter.resources.backup import Backup
 from ha_counter.resources.controller import Controller
@@ -139,7 +139,7 @@ def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> 
             "DATA_DIR": "/var/lib/etcd/data",
             "GOMAXPROCS": env_from_cpu_limit(),
             # Without GOMEMLIMIT, Go's heap grows to twice the live memory, even beyond the container's limit.
-            "GOMEMLIMIT": str(int(parse_quantity(shared.settings["etcd_memory_limit"]) * 9 / 10)),
+            "GOMEMLIMIT": str(in_bytes(shared.settings["etcd_memory_limit"]) * 9 // 10),
             "QUOTA": shared.member_volume_size.apply(lambda size: str(sizing.quota(size))),
             "CATCH_UP_ENTRIES": str(sizing.catch_up_entries(shared.settings)),
             # These variables let you run etcdctl in the container without TLS flags.

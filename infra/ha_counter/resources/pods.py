@@ -8,7 +8,7 @@ from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from ha_counter.config.node_filter import parse_labels, parse_tolerations
-from ha_counter.config.quantities import parse_quantity
+from ha_counter.config.quantities import in_bytes
 from ha_counter.names import PORTS, Workload
 from ha_counter.resources.shared import SharedArgs
 from ha_counter.resources.spread import Spread
@@ -89,8 +89,8 @@ def pod_template(
     """
     quantities = cast(Mapping[str, str], shared.settings)
     # Both emptyDir volumes and logs count as ephemeral storage.
-    disk_request = str(int(parse_quantity(_LOGS_REQUEST)) + scratch_request) if scratch_request else _LOGS_REQUEST
-    disk_limit = str(int(sum(map(parse_quantity, [_LOGS_LIMIT, *scratch.values()])))) if scratch else _LOGS_LIMIT
+    disk_request = str(in_bytes(_LOGS_REQUEST) + scratch_request) if scratch_request else _LOGS_REQUEST
+    disk_limit = str(sum(map(in_bytes, [_LOGS_LIMIT, *scratch.values()]))) if scratch else _LOGS_LIMIT
     all_volumes = [*volumes]
     all_mounts = [core.VolumeMountArgs(name=name, mount_path=path) for name, path in mounts.items()]
     for path, limit in scratch.items():

@@ -9,14 +9,15 @@ import asyncio
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from functools import partial
 from http import HTTPStatus
 
 import pulumi
 from pulumi.runtime.rpc import unwrap_rpc_secret
 
 from ha_counter.checks import volumes
-from ha_counter.checks.volumes import in_bytes
 from ha_counter.config.outputs import cluster_address, resolved
+from ha_counter.config.quantities import in_bytes
 from ha_counter.config.settings import Settings
 from ha_counter.config.sizing import snapshot_workload
 from ha_counter.errors import CommandError
@@ -71,9 +72,7 @@ def warn_about_growth(settings: Settings) -> None:
     """Warn about the steps that `up` can't take itself."""
     kubeconfig, context, namespace = settings["kubeconfig"], settings["context"], settings["namespace"]
     with suppress(CommandError):  # the inspection has warned already
-        for step in volumes.unfinished_growth(
-            Cluster(context, kubeconfig), namespace, command_flags(context, namespace)
-        ):
+        for step in volumes.unfinished_growth(Cluster(context, kubeconfig), namespace, partial(command_flags, context)):
             pulumi.log.warn(step)
 
 
