@@ -153,13 +153,14 @@ def counters(deployment: "Deployment", prefix: str, output_format: str) -> None:
 
 @main.command(epilog="Example: ha-counter delete invoices-2019")
 @click.argument("name")
+@click.option("--prefix", "is_prefix", is_flag=True, help="Delete all counters whose names begin with NAME.")
 @_yes
 @_with_deployment(changes=True)
-def delete(deployment: "Deployment", name: str, yes: bool) -> None:
+def delete(deployment: "Deployment", name: str, is_prefix: bool, yes: bool) -> None:
     """Delete a counter. Shows the counter's total, and asks for confirmation first."""
-    from cli.counters import delete
+    from cli.counters import delete, delete_with_prefix
 
-    delete(deployment, name.strip(), yes)
+    (delete_with_prefix if is_prefix else delete)(deployment, name.strip(), yes)
 
 
 @main.command(epilog="Example: ha-counter snapshot --namespace orders")

@@ -1,12 +1,18 @@
-"""`counters` and `delete`: list the counters, and delete one. Both use etcdctl, because the replicas can't delete."""
+"""`counters` and `delete`: list the counters, and delete them. Both use etcdctl, because the replicas can't delete."""
 
 import json
+from itertools import pairwise
 
-from cli.deployed.losses import format_name, format_total
-from cli.deployed.totals import Totals, etcdctl, key_of, read_stored, totals_in
+from cli.deployed.losses import describe_totals, format_name, format_total
+from cli.deployed.totals import Totals, etcdctl, key_of, range_of, read_stored, totals_in
 from cli.deployment import Deployment
 from ha_counter.errors import CommandError
 from tools.confirmation import confirm
+from tools.steps import Steps
+
+# The number of counters to delete at once. etcd loads all keys that one request deletes. If that exhausts a member's
+# memory, it happens again at each start, when the member replays its Raft log.
+_BATCH_SIZE = 5000
 
 
 def print_counters(deployment: Deployment, prefix: str, output_format: str) -> None:
@@ -24,8 +30,7 @@ def print_counters(deployment: Deployment, prefix: str, output_format: str) -> N
 def delete(deployment: Deployment, name: str, yes: bool) -> None:
     """Delete a counter, if the user agrees. Raises CommandError if there is no such counter."""
     kube, namespace = deployment.kube, deployment.namespace
-    if not name:
-        raise CommandError("NAME is empty: it must be a counter's name, as `ha-counter counters` lists it")
+    _reject_empty(name)
     totals = Totals(totals_in(etcdctl(kube, namespace, "get", key_of(name)), "kvs"))
     if not totals.by_name:
         raise CommandError(
@@ -42,3 +47,35 @@ def delete(deployment: Deployment, name: str, yes: bool) -> None:
     if not deleted.by_name:
         total = "it had already been deleted by someone else"
     print(f"deleted {name} in {deployment.location}: {total}")
+
+
+def delete_with_prefix(deployment: Deployment, prefix: str, yes: bool) -> None:
+    """Delete all counters whose names begin with a prefix, if the user agrees. Raises CommandError if none does."""
+    kube, namespace = deployment.kube, deployment.namespace
+    _reject_empty(prefix)
+    reading, deleting = "find the counters", "delete the counters"
+    with Steps([reading]).shown() as steps, steps.step(reading):
+        totals = read_stored(kube, namespace, prefix)
+    if not totals.by_name:
+        raise CommandError(
+            f"no counter's name begins with {prefix!r} in {deployment.location}: "
+            f"`{deployment.command('counters')}` lists them"
+        )
+    confirm(
+        f"This deletes all counters whose names begin with {prefix!r} in {deployment.location}:\n"
+        f"{describe_totals(totals)}\nIf one is incremented again, it restarts at 1, and returns duplicate values.",
+        yes,
+    )
+    start, end = range_of(prefix)
+    bounds = [start, *map(key_of, [*totals.by_name][_BATCH_SIZE::_BATCH_SIZE]), end]
+    deleted = 0
+    with Steps([deleting]).shown() as steps, steps.step(deleting) as report:
+        for batch in pairwise(bounds):
+            deleted += etcdctl(kube, namespace, "del", *batch).get("deleted", 0)
+            report(f"{deleted:,} of {len(totals.by_name):,}")
+    print(f"deleted the counters with the prefix {prefix!r} in {deployment.location}: {deleted:,} in all")
+
+
+def _reject_empty(name: str) -> None:
+    if not name:
+        raise CommandError("NAME is empty: it must be a counter's name, as `ha-counter counters` lists it")

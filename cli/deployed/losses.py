@@ -21,6 +21,11 @@ def describe_current(deployment: Deployment) -> str:
     return "\n".join(filter(None, [*lines, current.problem]))
 
 
+def describe_totals(listed: Totals) -> str:
+    """Return a table of the first counters and their totals."""
+    return "\n".join(_table([(name, format_total(listed.of(name))) for name in listed.by_name]))
+
+
 def describe_difference(current: Totals, restored: Totals, location: str, source: str) -> str:
     """Return a table of the counters that are or may be ahead of the restored data, with both totals of each."""
     rows, behind = [], 0

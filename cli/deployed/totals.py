@@ -78,7 +78,7 @@ def read(kube: Kube, namespace: str, limit: int = 0) -> Totals:
 
 def read_stored(kube: Kube, namespace: str, prefix: str = "", limit: int = 0, member: str = "") -> Totals:
     """Return etcd's totals for the names with this prefix. A limit of 0 means no limit. Raises CommandError."""
-    start, end = key_of(prefix), key_of(prefix) + chr(sys.maxunicode)
+    start, end = range_of(prefix)
     options = [f"--limit={limit or _PAGE_SIZE}", f"--command-timeout={_TIMEOUT}s"]
     by_name: dict[str, int | None] = {}
     while True:
@@ -94,6 +94,11 @@ def read_stored(kube: Kube, namespace: str, prefix: str = "", limit: int = 0, me
 
 def key_of(name: str) -> str:
     return keys.TOTAL_PREFIX.decode() + name
+
+
+def range_of(prefix: str) -> tuple[str, str]:
+    """Return the start and the end of the etcd keys of all counters whose names have this prefix."""
+    return key_of(prefix), key_of(prefix) + chr(sys.maxunicode)
 
 
 def etcdctl(kube: Kube, namespace: str, *words: str, member: str = "") -> dict[str, Any]:

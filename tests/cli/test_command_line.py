@@ -35,6 +35,7 @@ def test_help_imports_no_client():
         (["restore", "--empt", "--yes"], "No such option"),
         (["replace-member", "one", "--yes"], "'one' is not a member"),
         (["delete", "", "--yes"], "NAME is empty"),
+        (["delete", "--prefix", " ", "--yes"], "NAME is empty"),
     ],
 )
 def test_unconfirmed_or_unclear_command_changes_nothing(run, kube, capsys, words, message):

@@ -1,16 +1,20 @@
-"""Reads of more counters than etcd returns at once."""
+"""Reads and deletions of more counters than etcd handles at once."""
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 from aetcd.rpc import TxnRequest
 
+from cli.counters import delete_with_prefix
+from cli.deployed import totals
 from counter.protocol import queries
 from counter.protocol.inbox import IncrementFailure
 from counter.protocol.queries import page_query
 from etcd import keys
 from etcd.member import MemberClient
 from etcd.operations import delete, put
+from ha_counter.errors import CommandError
 from tests.app.counter.replica_settings import SETTINGS
 from tests.members.cluster import TIMEOUT, Cluster, wait_until
 from tests.members.healing.scenarios import PREVIOUS_ETCD_MODULE
@@ -29,7 +33,7 @@ def etcd(request, programs, tmp_path):
         with MemberClient(*cluster.endpoints, timeout=TIMEOUT) as etcd:
             for first in range(0, len(NAMES), 120):
                 etcd.transact(TxnRequest(success=[put(keys.total_key(name), b"7") for name in NAMES[first:][:120]]))
-            etcd.endpoints = cluster.endpoints
+            etcd.endpoints, etcd.etcdctl = cluster.endpoints, cluster.etcdctl
             yield etcd
     finally:
         cluster.close()
@@ -61,3 +65,19 @@ def test_existing_counters_count_above_the_limit(etcd, monkeypatch):
         wait_until(lambda: running.replica.room.used_share == 12, "the replica notices the limit")
         assert running.replica.increment(NAMES[0], key="new").result() == 8
         assert running.replica.increment("new", key="new").result() is IncrementFailure.NO_ROOM
+
+
+def test_counters_with_prefix_are_deleted_in_batches(etcd, monkeypatch, capsys):
+    monkeypatch.setattr(totals, "first_pod", lambda *_: {"metadata": {"name": "etcd-0"}})
+    deployment = Mock(**{"kube.execute": lambda _namespace, _pod, _container, words: etcd.etcdctl(*words[1:])})
+    revision = etcd.status().revision
+
+    with pytest.raises(CommandError, match="and 9,990 more"):
+        delete_with_prefix(deployment, "user-0", yes=False)
+    delete_with_prefix(deployment, "user-0", yes=True)
+
+    assert "10,000 in all" in capsys.readouterr().out
+    assert [*totals.read_stored(deployment.kube, "").by_name] == NAMES[10_000:]
+    assert etcd.status().revision == revision + 2
+    with pytest.raises(CommandError, match="no counter's name begins with 'user-0'"):
+        delete_with_prefix(deployment, "user-0", yes=True)
