@@ -71,7 +71,8 @@ def delete_with_prefix(deployment: Deployment, prefix: str, yes: bool) -> None:
     deleted = 0
     with Steps([deleting]).shown() as steps, steps.step(deleting) as report:
         for batch in pairwise(bounds):
-            deleted += etcdctl(kube, namespace, "del", *batch).get("deleted", 0)
+            # Without --range, etcdctl waits for two seconds, so that the user can cancel the deletion.
+            deleted += etcdctl(kube, namespace, "del", "--range", *batch).get("deleted", 0)
             report(f"{deleted:,} of {len(totals.by_name):,}")
     print(f"deleted the counters with the prefix {prefix!r} in {deployment.location}: {deleted:,} in all")
 

@@ -88,6 +88,8 @@ def test_deleted_counter_is_restored_from_an_export(ha_counter, system):
     assert "Its total is 1,200 now" in question
     assert "there is no counter 'invoices-20'" in ha_counter("delete", "invoices-20", "--yes", exit_code=1)
     assert "its total was 7" in ha_counter("delete", "invoices-201", "--yes")
+    increment("invoices-3000", 1)
+    assert "1 in all" in ha_counter("delete", "--prefix", "invoices-3", "--yes")
     assert totals() == {"invoices-2019": 1200}
 
     increment("invoices-2019", 40)
