@@ -3,13 +3,14 @@
 import json
 import time
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from chaos.clients import incrementing
 from chaos.faults import Fault
 from chaos.history import Answer, answered, examine, longest_gap
-from chaos.system import System
+from chaos.system import POD_COUNTS, System
 from tools.waiting import wait_for
 
 # How many clients there are, and how many of them use Idempotency-Keys by default.
@@ -140,16 +141,20 @@ def _duplicate_invoices(invoices: list[Answer], before: int) -> list[str]:
 def _differences(system: System) -> list[str]:
     """Return a problem if the members' data differ. Raises CommandError if they can't be compared.
 
-    The comparison uses each member's hash of all etcd keys and their revisions.
+    The comparison uses each member's hash of all etcd keys and their revisions. The members compute theirs at the same
+    time, because with millions of keys, a compaction would otherwise change the revisions between two of them.
     """
+    command = "etcdctl", "endpoint", "hashkv", "--write-out=json", f"--command-timeout={system.timeout:.0f}s"
 
-    timeout = f"--command-timeout={system.timeout:.0f}s"
+    def hash_of(member: int) -> dict[str, int]:
+        [endpoint] = json.loads(system.kubectl("exec", f"etcd-{member}", "--", *command))
+        return dict(endpoint["HashKV"])
 
     def hashes() -> set[int]:
-        listed = json.loads(system.etcdctl("endpoint", "hashkv", "--cluster", "--write-out=json", timeout))
-        member_hashes = [member["HashKV"] for member in listed]
+        with ThreadPoolExecutor() as threads:
+            member_hashes = [*threads.map(hash_of, range(POD_COUNTS["etcd"]))]
         revisions = {(one.get("compact_revision"), one.get("hash_revision")) for one in member_hashes}
         return {one["hash"] for one in member_hashes} if len(revisions) == 1 else set()
 
-    distinct_hashes = wait_for("members at the same revision", hashes)
+    distinct_hashes = wait_for("members at the same revision", hashes, system.timeout)
     return [f"the members' data differ: they have the hashes {distinct_hashes}"] if len(distinct_hashes) > 1 else []
