@@ -41,8 +41,8 @@ class Disks:
             if node and self.newest.get(claim.metadata.name) != name:
                 self._create(name, claim, node)
                 self.newest[claim.metadata.name] = name
-            if self.is_resizing and claim.status.capacity not in (None, claim.spec.resources.requests):
-                self._expand(claim)
+        if self.is_resizing:
+            expand_disks(self._core, namespace)
         for attachment in self._storage.list_volume_attachment().items:
             if not attachment.status.attached:
                 with suppress(ApiException):  # Kubernetes has deleted the attachment meanwhile
@@ -58,13 +58,6 @@ class Disks:
             if attachment.spec.source.persistent_volume_name == self.newest[claim] and attachment.status.attached
         ]
 
-    def _expand(self, claim: Any) -> None:
-        size = {"capacity": claim.spec.resources.requests}
-        self._core.patch_persistent_volume(claim.spec.volume_name, {"spec": size})
-        self._core.patch_namespaced_persistent_volume_claim_status(
-            claim.metadata.name, claim.metadata.namespace, {"status": size}
-        )
-
     def _create(self, name: str, claim: Any, node: str) -> None:
         zone = self._nodes.zones[node]
         domain = {"key": ZONE if zone else HOSTNAME, "operator": "In", "values": [zone or node]}
@@ -77,3 +70,12 @@ class Disks:
             "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [domain]}]}},
         }
         self._core.create_persistent_volume({"metadata": {"name": name}, "spec": spec})
+
+
+def expand_disks(core: client.CoreV1Api, namespace: str) -> None:
+    """Give each disk of a namespace the size that its claim requests."""
+    for claim in core.list_namespaced_persistent_volume_claim(namespace).items:
+        if claim.status.capacity not in (None, claim.spec.resources.requests):
+            size = {"capacity": claim.spec.resources.requests}
+            core.patch_persistent_volume(claim.spec.volume_name, {"spec": size})
+            core.patch_namespaced_persistent_volume_claim_status(claim.metadata.name, namespace, {"status": size})
