@@ -33,7 +33,7 @@ def test_defaults_and_checklist_fit_together(monkeypatch):
     [
         ({**LARGE, **ENOUGH, "backupMemoryLimit": "2Gi"}, "backupMemoryLimit"),
         ({**LARGE, **ENOUGH, "snapshotStorage": "5Gi"}, "snapshotStorage"),
-        ({**ENOUGH, "etcdStorage": "32Gi", "etcdMemoryLimit": "32Gi"}, "etcdMemoryLimit"),
+        ({**ENOUGH, "etcdStorage": "8Gi", "etcdMemoryLimit": "8Gi"}, "etcdMemoryLimit"),
         ({**LARGE, **ENOUGH, "etcdCpuLimit": "250m"}, "etcdMemoryLimit"),
     ],
 )
@@ -44,6 +44,6 @@ def test_suggested_size_ends_the_warning(monkeypatch, settings, key):
 
 
 def test_update_timeout_grows_with_the_capacity():
-    """With the checklist's sizes, one member has needed 245 s to start."""
+    """With the checklist's sizes, one member has needed 400 s to start on a busy machine."""
     members = run_program(dev_config() | LARGE).find("kubernetes:apps/v1:StatefulSet", "etcd")
-    assert int(members.options.customTimeouts.update.removesuffix("s")) > 3 * 2 * 245
+    assert int(members.options.customTimeouts.update.removesuffix("s")) > 3 * 400

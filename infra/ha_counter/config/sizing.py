@@ -25,7 +25,7 @@ STARTS_PER_RESTORE = 3 + STARTS_PER_COPY
 _MAX_QUOTA = 8 * 1024**3
 
 # With one CPU, a compaction of this capacity and its reserve takes half of the five minutes between compactions.
-_MAX_CAPACITY = 2 * 1024**3
+_MAX_CAPACITY = 1024**3
 
 # The memory that a replica has for each counter. It needs a third of that, or half with the longest names.
 _BYTES_PER_COUNTER = 1024
