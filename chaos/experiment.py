@@ -141,8 +141,8 @@ def _duplicate_invoices(invoices: list[Answer], before: int) -> list[str]:
 def _differences(system: System) -> list[str]:
     """Return a problem if the members' data differ. Raises CommandError if they can't be compared.
 
-    The comparison uses each member's hash of all etcd keys and their revisions. The members compute theirs at the same
-    time, because with millions of keys, a compaction would otherwise change the revisions between two of them.
+    The comparison uses each member's hash of all etcd keys and their revisions. The hashes are computed in parallel,
+    because with millions of keys, the next compaction would begin before the last member's turn.
     """
     command = "etcdctl", "endpoint", "hashkv", "--write-out=json", f"--command-timeout={system.timeout:.0f}s"
 

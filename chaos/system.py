@@ -59,7 +59,7 @@ class System:
 
     @property
     def rollout_timeout(self) -> float:
-        """The seconds for replacing all pods or members one after the other."""
+        """The timeout for replacing all pods or members one after the other, in seconds."""
         return 3 * self.timeout
 
     @property

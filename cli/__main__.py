@@ -160,7 +160,10 @@ def delete(deployment: "Deployment", name: str, is_prefix: bool, yes: bool) -> N
     """Delete a counter. Shows the counter's total, and asks for confirmation first."""
     from cli.counters import delete, delete_with_prefix
 
-    (delete_with_prefix if is_prefix else delete)(deployment, name.strip(), yes)
+    if is_prefix:
+        delete_with_prefix(deployment, name.strip(), yes)
+    else:
+        delete(deployment, name.strip(), yes)
 
 
 @main.command(epilog="Example: ha-counter snapshot --namespace orders")

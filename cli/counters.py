@@ -1,6 +1,7 @@
 """`counters` and `delete`: list the counters, and delete them. Both use etcdctl, because the replicas can't delete."""
 
 import json
+from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
 from cli.deployed.losses import describe_totals, format_name, format_total
@@ -66,15 +67,20 @@ def delete_with_prefix(deployment: Deployment, prefix: str, yes: bool) -> None:
         f"{describe_totals(totals)}\nIf one is incremented again, it restarts at 1, and returns duplicate values.",
         yes,
     )
-    start, end = range_of(prefix)
-    bounds = [start, *map(key_of, [*totals.by_name][_BATCH_SIZE::_BATCH_SIZE]), end]
     deleted = 0
     with Steps([deleting]).shown() as steps, steps.step(deleting) as report:
-        for batch in pairwise(bounds):
+        for start, end in _batch_ranges(prefix, [*totals.by_name]):
             # Without --range, etcdctl waits for two seconds, so that the user can cancel the deletion.
-            deleted += etcdctl(kube, namespace, "del", "--range", *batch).get("deleted", 0)
+            deleted += etcdctl(kube, namespace, "del", "--range", start, end).get("deleted", 0)
             report(f"{deleted:,} of {len(totals.by_name):,}")
     print(f"deleted the counters with the prefix {prefix!r} in {deployment.location}: {deleted:,} in all")
+
+
+def _batch_ranges(prefix: str, sorted_names: Sequence[str]) -> Iterator[tuple[str, str]]:
+    """Split a prefix's range of etcd keys into ranges that each have at most _BATCH_SIZE of these counters."""
+    start, end = range_of(prefix)
+    cuts = map(key_of, sorted_names[_BATCH_SIZE::_BATCH_SIZE])
+    return pairwise([start, *cuts, end])
 
 
 def _reject_empty(name: str) -> None:

@@ -43,7 +43,7 @@ def make(growing, tmp_path):
 
 @pytest.fixture
 def expansion(growing):
-    """Let the StorageClass expand volumes. They are folders without a size, so the driver only has to report it."""
+    """Let the StorageClass expand volumes. They are plain folders, so the driver only has to report the new size."""
     core, finished = client.CoreV1Api(config.new_client_from_config(str(growing.layout.kubeconfig))), threading.Event()
 
     def run_driver():

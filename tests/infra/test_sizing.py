@@ -44,6 +44,6 @@ def test_suggested_size_ends_the_warning(monkeypatch, settings, key):
 
 
 def test_update_timeout_grows_with_the_capacity():
-    """With the checklist's sizes, one member has needed 400 s to start on a busy machine."""
+    """With the checklist's sizes, one member has needed 245 s to start."""
     members = run_program(dev_config() | LARGE).find("kubernetes:apps/v1:StatefulSet", "etcd")
-    assert int(members.options.customTimeouts.update.removesuffix("s")) > 3 * 400
+    assert int(members.options.customTimeouts.update.removesuffix("s")) > 3 * 2 * 245
