@@ -70,6 +70,7 @@ def for_member(member: MemberSettings, *, existing_cluster: Sequence[int] = ()) 
         f"--initial-cluster-state={'existing' if existing_cluster else 'new'}",
         f"--quota-backend-bytes={member.quota}",
         f"--snapshot-catchup-entries={member.catch_up_entries}",
+        f"--compact-hash-check-time={member.hash_check_interval}s",
     ]
     if member.identity is not None:
         arguments += [

@@ -29,6 +29,9 @@ class MemberSettings:
     catch_up_entries: int = variable(
         "CATCH_UP_ENTRIES", whole_number(1), "the Raft log entries to keep for slow members (default: 5000)", "5000"
     )
+    hash_check_interval: int = variable(
+        "HASH_CHECK_INTERVAL", whole_number(1), "the seconds between two corruption checks (default: 60)", "60"
+    )
     controller_url: str = variable(
         "CONTROLLER_URL", parse_url, "the controller's URL, like https://etcd-controller:8080"
     )

@@ -47,3 +47,15 @@ def test_update_timeout_grows_with_the_capacity():
     """With the checklist's sizes, one member has needed 245 s to start."""
     members = run_program(dev_config() | LARGE).find("kubernetes:apps/v1:StatefulSet", "etcd")
     assert int(members.options.customTimeouts.update.removesuffix("s")) > 3 * 2 * 245
+
+
+def hash_check_interval(settings):
+    members = run_program(dev_config() | settings).find("kubernetes:apps/v1:StatefulSet", "etcd")
+    [etcd] = members.inputs["spec"]["template"]["spec"]["containers"]
+    return next(int(variable["value"]) for variable in etcd["env"] if variable["name"] == "HASH_CHECK_INTERVAL")
+
+
+def test_large_member_can_catch_up_between_checks():
+    """With the checklist's sizes, one check has stalled a restarted member for 293 s."""
+    assert hash_check_interval(LARGE) > 3 * 293
+    assert hash_check_interval({}) == 60

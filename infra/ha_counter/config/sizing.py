@@ -38,6 +38,9 @@ _READ_COUNTERS_PER_SECOND = 40_000
 _DEFAULT_CATCH_UP_ENTRIES = 5000
 _ENTRIES_PER_SECOND = 125
 
+# etcd's default for the seconds between two corruption checks.
+_DEFAULT_HASH_CHECK_INTERVAL = 60
+
 # The backup service's memory, as a multiple of the capacity. It opens a snapshot in an etcd for an export or upload.
 _BACKUP_MEMORY_FACTOR = 6
 
@@ -84,6 +87,17 @@ def catch_up_entries(settings: Settings) -> int:
     """Return how many Raft log entries the leader keeps, so that a member needs no copy of the data after a restart."""
     seconds = _capacity(settings) // _INDEXED_BYTES_PER_SECOND  # the entries take memory, so don't add any for less CPU
     return max(_DEFAULT_CATCH_UP_ENTRIES, seconds * _ENTRIES_PER_SECOND)
+
+
+def hash_check_interval(settings: Settings) -> int:
+    """Return the seconds between two corruption checks, so that a restarted member can catch up between them.
+
+    Such a member has no stored hash to answer with, so it reads all keys, and applies nothing meanwhile. It continues
+    after the leader has given up (`hashByRev` in etcd's storage/mvcc/kvstore.go). With much data, frequent checks would
+    therefore overlap, and exhaust its memory.
+    """
+    seconds = member_start_seconds(settings)
+    return _DEFAULT_HASH_CHECK_INTERVAL if seconds <= _DEFAULT_HASH_CHECK_INTERVAL else STARTS_PER_COPY * seconds
 
 
 def start_seconds_of(workload: Mapping[str, Any] | None) -> int:

@@ -142,6 +142,7 @@ def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> 
             "GOMEMLIMIT": str(in_bytes(shared.settings["etcd_memory_limit"]) * 9 // 10),
             "QUOTA": shared.member_volume_size.apply(lambda size: str(sizing.quota(size))),
             "CATCH_UP_ENTRIES": str(sizing.catch_up_entries(shared.settings)),
+            "HASH_CHECK_INTERVAL": str(sizing.hash_check_interval(shared.settings)),
             # These variables let you run etcdctl in the container without TLS flags.
             **{f"ETCDCTL_{option}": f"{TLS_FOLDER}/{file}" for option, file in tls_files.items()},
         },

@@ -37,6 +37,11 @@ def test_quota_limits_database_size():
     assert "--quota-backend-bytes=1000000" in command.for_member(member)
 
 
+def test_hash_check_interval_is_passed_to_etcd():
+    member = parse_environment(MemberSettings, MEMBER | {"HASH_CHECK_INTERVAL": "269"})
+    assert "--compact-hash-check-time=269s" in command.for_member(member)
+
+
 def test_restore_marks_older_revisions_as_compacted():
     arguments = command.restore(
         Path("/file"), Path("/data.new"), FirstMember("etcd1", "http://etcd1:2380", "token-1"), 7
