@@ -83,6 +83,11 @@ def member_start_seconds(settings: Settings) -> int:
     return math.ceil(_capacity(settings) / _INDEXED_BYTES_PER_SECOND / _usable_cpu(settings["etcd_cpu_limit"]))
 
 
+def member_copy_seconds(settings: Settings) -> int:
+    """Return how long a member may need to receive the leader's full database, and to catch up under load."""
+    return STARTS_PER_COPY * member_start_seconds(settings)
+
+
 def catch_up_entries(settings: Settings) -> int:
     """Return how many Raft log entries the leader keeps, so that a member needs no copy of the data after a restart."""
     seconds = _capacity(settings) // _INDEXED_BYTES_PER_SECOND  # the entries take memory, so don't add any for less CPU
@@ -92,12 +97,12 @@ def catch_up_entries(settings: Settings) -> int:
 def hash_check_interval(settings: Settings) -> int:
     """Return the seconds between two corruption checks, so that a restarted member can catch up between them.
 
-    Such a member has no stored hash to answer with, so it reads all keys, and applies nothing meanwhile. It continues
-    after the leader has given up (`hashByRev` in etcd's storage/mvcc/kvstore.go). With much data, frequent checks would
-    therefore overlap, and exhaust its memory.
+    A restarted member has not stored the hash that the leader asks for, so it reads all keys, and applies no Raft log
+    entries meanwhile. It keeps reading after the leader has given up (`hashByRev` in etcd's storage/mvcc/kvstore.go).
+    With much data, frequent checks would therefore overlap, and exhaust the member's memory.
     """
-    seconds = member_start_seconds(settings)
-    return _DEFAULT_HASH_CHECK_INTERVAL if seconds <= _DEFAULT_HASH_CHECK_INTERVAL else STARTS_PER_COPY * seconds
+    starts_quickly = member_start_seconds(settings) <= _DEFAULT_HASH_CHECK_INTERVAL
+    return _DEFAULT_HASH_CHECK_INTERVAL if starts_quickly else member_copy_seconds(settings)
 
 
 def start_seconds_of(workload: Mapping[str, Any] | None) -> int:

@@ -125,7 +125,7 @@ def _annotations(shared: SharedArgs) -> dict[str, str]:
 
 def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> core.PodTemplateSpecArgs:
     tls_files = {"CACERT": "ca.crt", "CERT": "tls.crt", "KEY": "tls.key"} if shared.tls_secrets else {}
-    copy_seconds = sizing.STARTS_PER_COPY * sizing.member_start_seconds(shared.settings)
+    copy_seconds = sizing.member_copy_seconds(shared.settings)
     return pod_template(
         shared,
         Workload.ETCD,
