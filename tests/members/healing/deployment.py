@@ -397,7 +397,7 @@ def _start(pod: Pod, log: Path, extra_environment: dict[str, str]) -> subprocess
         "DATA_DIR": str(pod.volume / "data"),
         "CONTROLLER_URL": f"http://controller:{_CONTROLLER_PORT}",
         "BACKUP_URL": BACKUP_URL,
-        "ETCD_COMPACT_HASH_CHECK_TIME": "2s",  # instead of a minute
+        "HASH_CHECK_INTERVAL": "2",  # instead of a minute
         **extra_environment,
     }
     command_prefix = ("nsenter", f"--net=/run/netns/m{pod.member}", "unshare", "--pid", "--fork", "--kill-child")
