@@ -256,13 +256,12 @@ class Replica:
 
     def _delete_old_results(self) -> None:
         """Delete old results while this replica is the committer, so that only one replica does this."""
+        retention, capacity = self._settings.key_retention, self._settings.max_database_bytes
         while not self._stopping.wait(_CLEANUP_INTERVAL):
             epoch_state, receipt = self.epoch_state, self._counting_loop.receipt
             if receipt is not None and receipt.key == epoch_state.oldest_receipt():
-                retention = self._settings.key_retention
-                self._attempt(
-                    "delete old results", delete_old_results, epoch_state.cluster, retention, self._stopping.wait
-                )
+                arguments = epoch_state.cluster, retention, capacity, self._stopping.wait
+                self._attempt("delete old results", delete_old_results, *arguments)
 
     def _check_database_size(self) -> None:
         status = self._etcd.status()

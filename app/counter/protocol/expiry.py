@@ -8,6 +8,7 @@ replica can continue the work, even after a restore.
 A node's clock may be wrong by days, so each pass ages the results by at most MAX_AGING.
 """
 
+import math
 import time
 from collections import deque
 from collections.abc import Callable
@@ -33,6 +34,11 @@ MAX_AGING = int(2 * PASS_DURATION)
 # exceeded by up to 1/150.
 _MAX_AGES = 150
 
+# Each deletion adds a tombstone of this many bytes (measured), which etcd keeps for up to ten minutes. The tombstones
+# of one pass may take a quarter of the capacity, which fits into etcd's quota even if the reserve is used up.
+_TOMBSTONE_BYTES = 59
+_TOMBSTONE_SHARE = 0.25
+
 # The start key of each slice, followed by the end of the last slice. At etcd's capacity of two million results, each of
 # the 1024 slices has two thousand, which etcd reads in milliseconds.
 _BOUNDS = [
@@ -41,9 +47,10 @@ _BOUNDS = [
 ]
 
 
-def delete_old_results(cluster: Cluster, retention: float, wait: Callable[[float], bool]) -> None:
+def delete_old_results(cluster: Cluster, retention: float, capacity: int, wait: Callable[[float], bool]) -> None:
     """Scan all results once, and delete those that are older than `retention` seconds.
 
+    `capacity`, in bytes, limits how many one pass deletes. The rest are left for the next passes.
     `wait` is called after each slice, with the seconds to wait, and returns whether to stop.
 
     Raises ReceiptLostError and EtcdError.
@@ -58,11 +65,12 @@ def delete_old_results(cluster: Cluster, retention: float, wait: Callable[[float
     ]
     old_revisions = [revision for timestamp, revision in dated_revisions if timestamp <= now - retention]
     slices = deque(pairwise(_BOUNDS))
+    max_per_slice = math.ceil(capacity * _TOMBSTONE_SHARE / _TOMBSTONE_BYTES / len(slices))
     while slices:
         # Retry a slice after a timeout. If the pass started over, one timeout every ten minutes would keep it from ever
         # recording the ages, and no result would expire.
         with suppress(EtcdUnavailableError):
-            _delete_in_slice(cluster, *slices[0], max(old_revisions, default=1))
+            _delete_in_slice(cluster, *slices[0], max(old_revisions, default=1), max_per_slice)
             slices.popleft()
         if wait(PASS_DURATION / (len(_BOUNDS) - 1)):
             return
@@ -76,8 +84,9 @@ def delete_old_results(cluster: Cluster, retention: float, wait: Callable[[float
     cluster.transact(TxnRequest(compare=[unchanged(keys.AGES, mod_revision)], success=[put(keys.AGES, value)]))
 
 
-def _delete_in_slice(cluster: Cluster, start: bytes, end: bytes, max_revision: int) -> None:
-    remaining = cluster.read(RangeRequest(key=start, range_end=end, keys_only=True, max_mod_revision=max_revision)).kvs
+def _delete_in_slice(cluster: Cluster, start: bytes, end: bytes, max_revision: int, max_deletions: int) -> None:
+    old = cluster.read(RangeRequest(key=start, range_end=end, keys_only=True, max_mod_revision=max_revision)).kvs
+    remaining = old[:max_deletions]
     while remaining:
         chunk, remaining = remaining[:MAX_OPERATIONS], remaining[MAX_OPERATIONS:]
         # Another replica may have deleted a result meanwhile, and its key may have been counted again.

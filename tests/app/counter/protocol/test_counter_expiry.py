@@ -10,13 +10,14 @@ from counter.protocol.expiry import delete_old_results
 from etcd.keys import result_key
 
 DAY = 24 * 3600.0
+CAPACITY = 160_000_000
 
 
 @pytest.fixture
 def delete_old(store, clock, monkeypatch):
     """Return a function that deletes all old results in one pass, without pausing between slices."""
     monkeypatch.setattr("time.time", clock)
-    return lambda wait=lambda _: False: delete_old_results(Cluster(store, store.cluster), DAY, wait)
+    return lambda wait=lambda _: False: delete_old_results(Cluster(store, store.cluster), DAY, CAPACITY, wait)
 
 
 def put(store, *names):
@@ -58,8 +59,19 @@ def test_results_are_deleted_after_the_retention(store, delete_old, wait):
 
 def test_pass_deletes_in_all_slices(store):
     put(store, *map(str, range(300)))
-    delete_old_results(Cluster(store, store.cluster), 0, lambda _: False)
+    delete_old_results(Cluster(store, store.cluster), 0, CAPACITY, lambda _: False)
     assert count_results(store) == 0
+
+
+def test_full_capacity_expires_over_several_passes(store, monkeypatch):
+    """In etcd, a result takes 77 bytes, and its tombstone 59. All tombstones at once would exceed the quota."""
+    monkeypatch.setattr(expiry, "_BOUNDS", [expiry._BOUNDS[0], expiry._BOUNDS[-1]])
+    put(store, *map(str, range(300)))
+    left = []
+    for _ in range(4):
+        delete_old_results(Cluster(store, store.cluster), 0, 300 * 77, lambda _: False)
+        left.append(count_results(store))
+    assert left == [202, 104, 6, 0]
 
 
 @pytest.mark.parametrize("jump", [3 * DAY, -3 * DAY, 3650 * DAY])
@@ -86,7 +98,7 @@ def test_long_retention_needs_no_larger_key_ages(store, clock, wait):
     ages_and_results = []
     for _ in range(int(11 * DAY / expiry.PASS_DURATION)):
         clock.now += expiry.PASS_DURATION
-        delete_old_results(Cluster(store, store.cluster), 10 * DAY, lambda _: False)
+        delete_old_results(Cluster(store, store.cluster), 10 * DAY, CAPACITY, lambda _: False)
         ages_and_results.append((len(store.values[b"ages"].split()) // 2, count_results(store)))
     assert max(ages for ages, _ in ages_and_results) < 155
     assert 10 * DAY <= sum(results for _, results in ages_and_results) * expiry.PASS_DURATION < 10.1 * DAY
@@ -109,5 +121,5 @@ def test_pass_continues_after_a_timeout(store):
     def fail_now_and_then(_seconds):
         store.is_down = next(slices) % 100 == 0
 
-    delete_old_results(Cluster(store, store.cluster), 0, fail_now_and_then)
+    delete_old_results(Cluster(store, store.cluster), 0, CAPACITY, fail_now_and_then)
     assert count_results(store) == 0
