@@ -48,7 +48,9 @@ def test_production_stack_requires_tokens_and_uploads_backups(system, stranger, 
             "context": system.layout.name,
             "registry": system.layout.registry,
             "namespace": NAMESPACE,
-            "etcdMemoryRequest": "128Mi",  # this machine may have less memory than production's nodes
+            # This machine may be smaller than production's nodes.
+            "etcdCpuRequest": "50m",
+            "etcdMemoryRequest": "128Mi",
             "offsiteEndpoint": garage.endpoint,
             "offsiteRegion": REGION,
             "offsiteAccessKeyId": garage.access_key_id,
