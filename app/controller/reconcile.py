@@ -169,8 +169,8 @@ def _problems(record: Record, facts: Facts, quorum: QuorumFacts) -> Iterator[str
     if quorum.no_space:
         yield (
             "etcd's database is full (alarm NOSPACE), so nothing can be counted. The controller compacts and "
-            "defragments it. If that is not enough, delete keys that don't belong to the counter: "
-            "`kubectl exec etcd-0 -- etcdctl del --prefix ...`"
+            "defragments it. If that is not enough, delete keys that don't belong to the counter, a few thousand at a "
+            "time: `kubectl exec etcd-0 -- etcdctl del --prefix ...`"
         )
     if quorum.corrupt == {0}:
         yield (
