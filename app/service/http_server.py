@@ -28,6 +28,10 @@ class RedactingParser(HTTPRequestParser):  # type: ignore[misc]
 class _Channel(HTTPChannel):  # type: ignore[misc]
     parser_class = RedactingParser
 
+    def handle_expt(self) -> None:
+        """Disconnect a client that sends urgent data. waitress never reads them, so its loop would spin."""
+        self.handle_close()
+
 
 class HttpServer(TcpWSGIServer):  # type: ignore[misc]
     """A server that always accepts another connection, and closes an old one if it has too many.

@@ -1,7 +1,7 @@
 import json
 import socket
 import urllib.request
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from http.client import HTTPConnection
 
 from prometheus_client import CollectorRegistry, Gauge
@@ -70,3 +70,10 @@ def test_error_does_not_quote_a_header(unused_port):
         connection.sendall(b"GET /metrics HTTP/1.1\r\nAuthorization: Bearer s3cret\n\r\nHost: a\r\n\r\n")
         answer = stream.read()
     assert (b" 400 " in answer, b"s3cret" in answer) == (True, False)
+
+
+def test_client_with_urgent_data_is_disconnected(unused_port):
+    serve_metrics(unused_port, CollectorRegistry(), None, {})
+    with socket.create_connection(("127.0.0.1", unused_port), 60) as connection, suppress(ConnectionResetError):
+        connection.send(b"!", socket.MSG_OOB)
+        assert connection.recv(1) == b""
