@@ -25,6 +25,9 @@ _MAX_RAW_BYTES = 1024
 
 _HOST = re.compile(r"(?:[^\s,/?#@:]+|\[[0-9A-Fa-f:.]+\])?(?::[0-9]*)?")
 
+# The value of each Transfer-Encoding header, which may continue on further lines.
+_TRANSFER_CODINGS = re.compile(rb"\r\ntransfer-encoding:((?:[^\r]|\r\n[ \t])*)")
+
 
 class Parser(RedactingParser):
     """An incremental parser for one request.
@@ -70,14 +73,17 @@ class Parser(RedactingParser):
             raise ParsingError("There must be one Host, a name or an address, and maybe a port")
         # A proxy may disagree with waitress about where a chunked body ends, and so about where the next request
         # begins.
-        has_chunks = b"\r\ntransfer-encoding:" in header_plus.lower()
-        if has_chunks and (b"\r\ncontent-length:" in header_plus.lower() or self.version == "1.0"):
+        lowercase = header_plus.lower()
+        codings = _TRANSFER_CODINGS.findall(lowercase)
+        if codings and (
+            b"\r\ncontent-length:" in lowercase or self.version == "1.0" or b"".join(codings).count(b"chunked") > 1
+        ):
             raise ParsingError("It is not clear where the request ends")
         self.path = re.sub("//+", "/", self.path)  # some clients add a second slash when they join a URL and a path
         # waitress only recognizes `close` if it is the header's only value.
-        self.connection_close |= has_chunks or "close" in self.headers.get("CONNECTION", "").lower()
+        self.connection_close |= bool(codings) or "close" in self.headers.get("CONNECTION", "").lower()
         # waitress drops headers whose names have an underscore, so search the raw request.
-        if b"mpot" in header_plus.lower() and not self.headers.keys() & {"IDEMPOTENCY_KEY", "X_IDEMPOTENCY_KEY"}:
+        if b"mpot" in lowercase and not self.headers.keys() & {"IDEMPOTENCY_KEY", "X_IDEMPOTENCY_KEY"}:
             names = (line.partition(":")[0] for line in header_plus.decode("latin-1").split("\r\n")[1:])
             self.misspelled_key_header = next(filter(is_key_name, names), "")
         if self.body_rcv is None and len(header_plus) <= _MAX_RAW_BYTES:

@@ -100,6 +100,14 @@ AMBIGUOUS = {
     "a length with a plus": (body(b"+4", b"body" + NEXT), 400),
     "chunks and a length": (body(b"5\r\nTransfer-Encoding: chunked", b"0\r\n\r\n" + NEXT), 400),
     "chunks in HTTP/1.0": (b"POST /increment HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n" + NEXT, 400),
+    **{
+        f"chunked twice, {how}": (POST + b"Transfer-Encoding: chunked" + again + b"\r\n\r\n0\r\n\r\n", 400)
+        for how, again in (
+            ("in two headers", b"\r\nTransfer-Encoding: chunked"),
+            ("in one header", b", Chunked"),
+            ("on a continuation line", b",\r\n chunked"),
+        )
+    },
     "chunks, and another request": (CHUNKS + b"0\r\n\r\n" + NEXT, 200),
     "a chunk whose size ends with LF": (CHUNKS + b"4\n\r\nbody\r\n0\r\n\r\n" + NEXT, 200),
     "a chunk that is longer than its size": (CHUNKS + b"3\r\nbody\r\n0\r\n\r\n", 400),
