@@ -1,5 +1,6 @@
-"""The waitress server for low-traffic ports, and the HTTP request parser that all ports use."""
+"""The waitress server for low-traffic ports, and the parser and the base class that the client port shares with it."""
 
+import socket
 from collections import Counter
 from typing import Any
 
@@ -25,6 +26,15 @@ class RedactingParser(HTTPRequestParser):  # type: ignore[misc]
             raise ParsingError(reason + advice) from None
 
 
+class ListeningServer(TcpWSGIServer):  # type: ignore[misc]
+    """A waitress server on a socket that is already listening."""
+
+    def __init__(self, app: object, listener: socket.socket, **options: Any) -> None:  # noqa: ANN401
+        """`options` are passed to waitress."""
+        sockinfo = (listener.family, listener.type, listener.proto, listener.getsockname())
+        super().__init__(app, _sock=listener, bind_socket=False, sockinfo=sockinfo, **options)
+
+
 class _Channel(HTTPChannel):  # type: ignore[misc]
     parser_class = RedactingParser
 
@@ -33,7 +43,7 @@ class _Channel(HTTPChannel):  # type: ignore[misc]
         self.handle_close()
 
 
-class HttpServer(TcpWSGIServer):  # type: ignore[misc]
+class HttpServer(ListeningServer):
     """A server that always accepts another connection, and closes an old one if it has too many.
 
     By default, waitress stops accepting at its connection limit, so idle connections could block Kubernetes probes.
@@ -43,16 +53,8 @@ class HttpServer(TcpWSGIServer):  # type: ignore[misc]
 
     def __init__(self, app: object, port: int, address: str = "", **options: Any) -> None:  # noqa: ANN401
         """Listen on the port, and serve once `run` is called. `options` are passed to waitress. Raises OSError."""
-        listener = listen(port, address)
-        super().__init__(
-            app,
-            _sock=listener,
-            bind_socket=False,
-            sockinfo=(listener.family, listener.type, listener.proto, listener.getsockname()),
-            connection_limit=2 * MAX_CONNECTIONS,  # never reached
-            asyncore_use_poll=True,
-            **options,
-        )
+        never_reached = 2 * MAX_CONNECTIONS
+        super().__init__(app, listen(port, address), connection_limit=never_reached, asyncore_use_poll=True, **options)
 
     def handle_accept(self) -> None:
         """Accept a connection. Above the limit, close the longest-idle connection of the host that has the most."""

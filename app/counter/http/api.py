@@ -16,6 +16,7 @@ import falcon
 from falcon.routing import CompiledRouter
 
 from counter.http.access import Clients, RefusedError
+from counter.http.environ import App, Environ, Work
 from counter.http.handlers.counters import Counters
 from counter.http.handlers.fetch import Fetch
 from counter.http.handlers.healthz import Healthz
@@ -24,7 +25,6 @@ from counter.http.handlers.status import Status
 from counter.http.page.page import Page
 from counter.http.responses import json_body, serialize_error
 from counter.http.telemetry import TelemetryMiddleware
-from counter.http.wsgi import App, Environ, Work
 from counter.metrics import Metrics
 from counter.replica import Replica
 from service.falcon_app import FunctionResource, new_app

@@ -7,9 +7,9 @@ from urllib.parse import parse_qsl
 
 import falcon
 
+from counter.http.environ import MISSPELLED_KEY_HEADER
 from counter.http.idempotency_key import normalized_key
 from counter.http.mistaken_parameters import reject_misplaced_key, reject_mistaken_parameters
-from counter.http.wsgi import MISSPELLED_KEY_HEADER
 from service.falcon_app import MAX_QUOTED
 
 _Default = TypeVar("_Default", str, None)

@@ -2,14 +2,11 @@
 
 import re
 
-from waitress.adjustments import Adjustments
 from waitress.parser import ParsingError
 from waitress.utilities import BadRequest
 
 from counter.http.idempotency_key import is_key_name
 from service.http_server import RedactingParser
-
-LIMITS = Adjustments(max_request_header_size=16 * 1024, max_request_body_size=64 * 1024)
 
 # waitress matches start lines and headers with regular expressions that backtrack, so parsing time is quadratic in the
 # length. One 16 KiB request can block all clients for a minute. These patterns reject such input before waitress sees
@@ -19,9 +16,6 @@ _START_LINE = re.compile(
     rf"[A-Z]+ (?:{_PATH}|https?://[^/?#@\s]+(?:{_PATH})?|(?<=OPTIONS )\*) HTTP/1\.[01]\r\n".encode()
 )
 _LONG_SPACE = re.compile(rb"[ \t\r\n]{64}")
-
-# A connection caches its previous request only up to this many bytes, so that idle connections use little memory.
-_MAX_RAW_BYTES = 1024
 
 _HOST = re.compile(r"(?:[^\s,/?#@:]+|\[[0-9A-Fa-f:.]+\])?(?::[0-9]*)?")
 
@@ -33,18 +27,17 @@ class Parser(RedactingParser):
     """An incremental parser for one request.
 
     Attributes:
-        raw: The whole request as the client sent it, or empty if it has a body or is long.
         misspelled_key_header: The name of a header that looks like a misspelled Idempotency-Key, or "".
         connection_close: Whether the connection is closed after this request, and nothing more is read from it.
     """
 
     completed: bool
-    raw = b""
     misspelled_key_header = ""
 
     # The app gets these values if a request could not be parsed.
     command = "GET"
-    path = query = ""
+    path = query = request_uri = ""
+    url_scheme = "http"
 
     def received(self, data: bytes) -> int:
         """Parse more of the request, and return how many bytes of `data` belong to it."""
@@ -54,6 +47,8 @@ class Parser(RedactingParser):
             lines = self.header_plus.lstrip()
             if lines.count(b"\n") > lines.count(b"\r\n"):
                 self.error, self.completed = BadRequest("Lines must end with CR LF, as with `nc -C`"), True
+        if self.completed:
+            self.expect_continue = False  # waitress would answer `100 Continue`, and then wait for a body anyway
         return consumed
 
     def parse_header(self, header_plus: bytes) -> None:
@@ -79,12 +74,11 @@ class Parser(RedactingParser):
             b"\r\ncontent-length:" in lowercase or self.version == "1.0" or b"".join(codings).count(b"chunked") > 1
         ):
             raise ParsingError("It is not clear where the request ends")
-        self.path = re.sub("//+", "/", self.path)  # some clients add a second slash when they join a URL and a path
+        if "//" in self.path:  # some clients add a second slash when they join a URL and a path
+            self.path = re.sub("//+", "/", self.path)
         # waitress only recognizes `close` if it is the header's only value.
         self.connection_close |= bool(codings) or "close" in self.headers.get("CONNECTION", "").lower()
         # waitress drops headers whose names have an underscore, so search the raw request.
         if b"mpot" in lowercase and not self.headers.keys() & {"IDEMPOTENCY_KEY", "X_IDEMPOTENCY_KEY"}:
             names = (line.partition(":")[0] for line in header_plus.decode("latin-1").split("\r\n")[1:])
             self.misspelled_key_header = next(filter(is_key_name, names), "")
-        if self.body_rcv is None and len(header_plus) <= _MAX_RAW_BYTES:
-            self.raw = header_plus

@@ -9,6 +9,7 @@ import logging
 import re
 from collections.abc import Mapping
 from functools import lru_cache
+from http import HTTPStatus
 from typing import Any
 
 import falcon
@@ -62,7 +63,7 @@ def serialize_error(request: falcon.Request, response: falcon.Response, error: f
     """Serialize an error as JSON, or as problem details (RFC 9457) if the client accepts that media type."""
     if error.status_code in _TEMPORARY_ERRORS:
         response.set_header("Retry-After", _RETRY_AFTER)
-    is_unknown = isinstance(error, UnknownOutcomeError | falcon.HTTPInternalServerError)
+    is_unknown = isinstance(error, UnknownOutcomeError) or error.status_code == HTTPStatus.INTERNAL_SERVER_ERROR
     extra_fields = {"outcome": "unknown" if is_unknown else "not_counted", **getattr(error, "extra_fields", {})}
     detail = error.description or error.title
     if _qualities(request.accept).get(MEDIA_PROBLEM):

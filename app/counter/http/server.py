@@ -1,31 +1,17 @@
-"""The HTTP server, in which waitress parses the requests, and asyncio handles the connections.
+"""The server for clients. It runs waitress's server, closes slow connections, and stops without dropping a request."""
 
-waitress' own server needs a thread for each request in progress, so requests that wait for etcd block other requests.
-Here, one thread serves all clients, and handles other requests while one waits for etcd. This roughly doubles the
-throughput.
-"""
-
-import asyncio
 import logging
 import math
 import signal
 import socket
 import threading
 import time
-from collections import deque
 from collections.abc import Callable
-from contextlib import suppress
-from functools import partial
 
-from counter.http.connection import Connection
-from counter.http.wsgi import App
+from counter.http.environ import App
+from counter.http.threadless_waitress import Channel, ThreadlessServer
 
 _log = logging.getLogger(__name__)
-
-_READ_BYTES = 64 * 1024  # the maximum for one read from a connection
-
-# The number of connections that the kernel queues until they are accepted.
-_BACKLOG = 1024
 
 # Seconds that a connection may be idle, and seconds that a request may take to arrive. With more than _CROWD_SIZE open
 # connections, both timeouts drop to _CROWDED_TIMEOUT, to free connections for other clients.
@@ -58,12 +44,7 @@ class Server:
     """Serves one application."""
 
     def __init__(
-        self,
-        app: App,
-        listener: socket.socket,
-        stopping: threading.Event,
-        *,
-        is_shared: bool = False,
+        self, app: App, listener: socket.socket, stopping: threading.Event, *, is_shared: bool = False
     ) -> None:
         """Create a server. It starts serving when `run` is called.
 
@@ -73,96 +54,63 @@ class Server:
             stopping: The event that `stop` sets.
             is_shared: Whether other processes accept from the listener, too.
         """
-        self.stopping = stopping
-        self.connections: set[Connection] = set()
-        buffer = bytearray(_READ_BYTES)
-        self._new_connection = partial(Connection, app, stopping, buffer, self.connections, self._answer_soon)
-        self._can_drain = True
-        self._listener = listener
-        # Accept one connection at a time from a shared listener, or the first process to wake up would take them all.
-        self._max_accepts = 1 if is_shared else _BACKLOG
         self.port: int = listener.getsockname()[1]
-        self._loop = asyncio.new_event_loop()
+        self._waitress = ThreadlessServer(app, listener, stopping, is_shared=is_shared)
+        self._stopping = stopping
+        self._can_drain = True
         self._checked_at = time.monotonic()
-        self._answerable: deque[Connection] = deque()  # connections whose responses can be built now
-        self._is_wakeup_scheduled = False
+
+    @property
+    def connections(self) -> list[Channel]:
+        return list(self._waitress.active_channels.values())
 
     def run(self) -> None:
         """Serve until `stop` is called. Then serve for the drain time, and answer all requests in progress."""
-        with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
-            runner.run(self._serve())
+        self._serve_until(self._stopping.is_set)
+        self._serve_until(lambda: not self._can_drain, _DRAIN_TIME)
+        self._waitress.stop_accepting()
+        self._serve_until(lambda: False, _MIN_SHUTDOWN_TIME)
+        self._serve_until(lambda: not any(map(_is_busy, self.connections)), _SHUTDOWN_TIMEOUT)
+        for connection in self.connections:
+            self._waitress.disconnect(connection)
 
     def stop(self) -> None:
         """Make `run` return soon. A second call ends the drain time at once.
 
         From now on, each response asks the client to close its connection. Any thread or signal handler may call this.
         """
-        self._can_drain = not self.stopping.is_set()
-        self.stopping.set()
+        self._can_drain = not self._stopping.is_set()
+        self._stopping.set()
 
     def is_hanging(self) -> bool:
         """Whether the event loop hangs, so that no client is served. Call this from another thread."""
         return time.monotonic() - self._checked_at > _HANG_TIMEOUT
 
-    def _answer_soon(self, connection: Connection) -> None:
-        """Schedule the response to a connection's current request. Any thread may call this."""
-        self._answerable.append(connection)
-        if not self._is_wakeup_scheduled:  # one wakeup is enough for all connections that are added before it
-            self._is_wakeup_scheduled = True
-            with suppress(RuntimeError):  # the server has stopped, and the client is gone
-                self._loop.call_soon_threadsafe(self._send_responses)
-
-    def _send_responses(self) -> None:
-        """Build all responses that are ready, and only then send them.
-
-        Sending each response immediately would wake a client process with many connections once per response.
-        """
-        self._is_wakeup_scheduled = False
-        responses = []
-        while self._answerable:
-            connection = self._answerable.popleft()
-            responses.append((connection, connection.build_response()))
-        for connection, response in responses:
-            connection.send(response)
-
-    async def _serve(self) -> None:
-        asyncio_server = await self._loop.create_server(
-            self._new_connection, sock=self._listener, backlog=self._max_accepts
-        )
-        self._listener.listen(_BACKLOG)  # `create_server` has lowered the backlog to `_max_accepts`
-        await self._serve_until(self.stopping.is_set)
-        await self._serve_until(lambda: not self._can_drain, _DRAIN_TIME)
-        # Serve the clients that have already connected. Before closing the server, let asyncio finish setting up the
-        # connections that it has accepted, because closing would drop them.
-        self._loop.remove_reader(self._listener)
-        await asyncio.sleep(0)
-        with suppress(BlockingIOError):
-            while True:
-                accepted, _ = self._listener.accept()
-                await self._loop.connect_accepted_socket(self._new_connection, accepted)
-        asyncio_server.close()
-        await asyncio.sleep(_MIN_SHUTDOWN_TIME)
-        await self._serve_until(
-            lambda: not any(connection.has_work() for connection in self.connections), _SHUTDOWN_TIMEOUT
-        )
-        for connection in list(self.connections):
-            connection.transport.abort()
-        await asyncio.sleep(0)
-
-    async def _serve_until(self, is_done: Callable[[], bool], timeout: float = math.inf) -> None:
+    def _serve_until(self, is_done: Callable[[], bool], timeout: float = math.inf) -> None:
         """Serve until `is_done` returns True or the timeout expires. Meanwhile, close connections that are too slow."""
         deadline = time.monotonic() + timeout
-        while time.monotonic() < deadline:
-            self._checked_at = time.monotonic()
-            is_crowded = len(self.connections) > _CROWD_SIZE
-            max_idle, max_arrival = (
-                (_CROWDED_TIMEOUT, _CROWDED_TIMEOUT) if is_crowded else (_IDLE_TIMEOUT, _ARRIVAL_TIMEOUT)
-            )
-            for connection in list(self.connections):
-                connection.close_if_slow(max_idle, max_arrival)
-            await asyncio.sleep(_CHECK_INTERVAL)
-            if is_done():
-                return
+        while time.monotonic() < deadline and not is_done():
+            self._waitress.serve_once(_CHECK_INTERVAL)
+            if time.monotonic() - self._checked_at >= _CHECK_INTERVAL:
+                self._checked_at = time.monotonic()
+                self._close_slow_connections()
+
+    def _close_slow_connections(self) -> None:
+        connections = self.connections
+        for connection in connections:
+            timeout = _CROWDED_TIMEOUT if len(connections) > _CROWD_SIZE else _timeout_of(connection)
+            if connection.task is None and self._checked_at - connection.active_at > timeout:
+                self._waitress.disconnect(connection)
+
+
+def _timeout_of(connection: Channel) -> float:
+    is_arriving = connection.request is not None and not connection.requests
+    return _ARRIVAL_TIMEOUT if is_arriving or connection.has_ended else _IDLE_TIMEOUT
+
+
+def _is_busy(connection: Channel) -> bool:
+    """Return whether a request is arriving or in progress, or a response is being sent."""
+    return bool(connection.request or connection.requests or connection.total_outbufs_len)
 
 
 def serve(server: Server) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import falcon
 
-from counter.http.wsgi import ARRIVED, LOG_FIELDS, PARSE_ERROR
+from counter.http.environ import ARRIVED, LOG_FIELDS, PARSE_ERROR
 from counter.metrics import Metrics
 from service.logs import current_request_id
 

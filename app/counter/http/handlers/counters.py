@@ -4,8 +4,8 @@ import falcon
 
 from counter.http import parameters
 from counter.http.access import Clients, CounterSet
+from counter.http.environ import PENDING, Environ, Work
 from counter.http.responses import result
-from counter.http.wsgi import PENDING, Environ, Work
 from counter.protocol.queries import TotalsQuery, page_query, total_query
 from counter.replica import Replica
 

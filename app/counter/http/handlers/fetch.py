@@ -4,8 +4,8 @@ import falcon
 
 from counter.http import parameters
 from counter.http.access import Clients
+from counter.http.environ import PENDING, Environ, Work
 from counter.http.responses import json_body, respond_with_value, result
-from counter.http.wsgi import PENDING, Environ, Work
 from counter.protocol.queries import total_query
 from counter.replica import Replica
 from etcd.keys import repair_hint

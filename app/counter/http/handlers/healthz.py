@@ -4,8 +4,8 @@ from functools import cache
 
 import falcon
 
+from counter.http.environ import PENDING, Environ, Work
 from counter.http.responses import json_body, result
-from counter.http.wsgi import PENDING, Environ, Work
 
 
 class Healthz:

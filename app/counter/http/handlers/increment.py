@@ -4,8 +4,8 @@ import falcon
 
 from counter.http import parameters
 from counter.http.access import Clients
+from counter.http.environ import LOG_FIELDS, PENDING, Environ, Work
 from counter.http.responses import UnknownOutcomeError, json_body, respond_with_value, result
-from counter.http.wsgi import LOG_FIELDS, PENDING, Environ, Work
 from counter.metrics import Metrics
 from counter.protocol.commit import OverLimit
 from counter.protocol.inbox import IncrementFailure, IncrementOutcome, PendingIncrement

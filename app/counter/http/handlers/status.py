@@ -3,8 +3,8 @@ from collections.abc import Callable
 import falcon
 
 from counter.http.access import Clients
+from counter.http.environ import PENDING, Environ, Work
 from counter.http.responses import result
-from counter.http.wsgi import PENDING, Environ, Work
 
 
 class Status:

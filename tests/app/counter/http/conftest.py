@@ -4,11 +4,14 @@ import time
 import pytest
 
 from counter.coalesced_read import CoalescedRead
+from counter.http import server
 from counter.http.access import Clients
 from counter.http.api import Dependencies, create_app
-from counter.http.wsgi import ARRIVED, PENDING
+from counter.http.environ import ARRIVED, PENDING
 from counter.metrics import Metrics
+from tests.app.counter.http.running_server import RunningServer
 from tests.app.counter.http.validating_client import ValidatingClient
+from tests.waiting import TIMEOUT
 
 
 @pytest.fixture
@@ -44,3 +47,14 @@ def client(dependencies):
         return app.answer(environ | extra_environ, start_response)
 
     return ValidatingClient(call_app)
+
+
+@pytest.fixture
+def running(monkeypatch):
+    monkeypatch.setattr(server, "_CHECK_INTERVAL", 0.01)
+    monkeypatch.setattr(server, "_DRAIN_TIME", 0.0)
+    monkeypatch.setattr(server, "_MIN_SHUTDOWN_TIME", 0.1)
+    running = RunningServer()
+    yield running
+    running.server.stop()
+    running.thread.join(TIMEOUT)

@@ -59,6 +59,8 @@ SERVED = {
     "a body with GET": (GET + b"Content-Length: 4\r\n\r\nbody" + NEXT, 200, 200),
     "a request in a body": (body(b"%d" % len(NEXT), NEXT), 200),
     "100-continue": (POST + b"Expect: 100-continue\r\nContent-Length: 4\r\n\r\nbody", 100, 200),
+    "100-continue without a body": (POST + b"Expect: 100-continue\r\nContent-Length: 0\r\n\r\n" + NEXT, 200, 200),
+    "100-continue after a request": (NEXT + POST + b"Expect: 100-continue\r\nContent-Length: 4\r\n\r\nbody", 200, 200),
     "chunks": (CHUNKS + b"4;a=b\r\nbody\r\n1\r\n.\r\n0\r\nX-Sum: 1\r\n\r\n", 200),
     "close among others": (header(b"Connection: Upgrade, Close") + NEXT, 200),
     "an upgrade to HTTP/2": (header(b"Connection: Upgrade\r\nUpgrade: h2c") + NEXT, 200, 200),
@@ -95,6 +97,7 @@ REFUSED = {
 # request (request smuggling).
 AMBIGUOUS = {
     "a body that is too large": (body(b"1000000", b"body"), 413),
+    "too large a body after 100-continue": (body(b"1000000\r\nExpect: 100-continue", b""), 413),
     "a length of 5000 digits": (body(b"9" * 5000, b""), 400),
     "two lengths": (body(b"4\r\nContent-Length: 5", b"body" + NEXT), 400),
     "a length with a plus": (body(b"+4", b"body" + NEXT), 400),

@@ -1,138 +1,25 @@
 """The HTTP server, tested on a local port with a small app."""
 
-import http.client
 import json
 import socket
-import threading
 import time
-from concurrent.futures import Future
-from dataclasses import dataclass
-from email.message import Message
 from types import SimpleNamespace
 
 import pytest
 from prometheus_client import generate_latest
 
-from counter.http import connection, server
-from counter.http.responses import serialize_error
-from counter.http.server import Server
-from counter.http.telemetry import TelemetryMiddleware
-from counter.http.wsgi import PENDING, App
-from counter.metrics import Metrics
-from service.falcon_app import new_app
-from service.sockets import listen
+from counter.http import server, threadless_waitress
+from tests.app.counter.http.running_server import GET, RunningServer
 from tests.waiting import TIMEOUT, wait_until
-
-
-class Quick:
-    def on_get(self, _request, response):
-        response.data = b"quick"
-
-    def on_post(self, request, response):
-        response.data = request.stream.read()
-
-
-class Slow:
-    def on_get(self, request, response):
-        response.data = request.env[PENDING].result()
-
-
-class Large:
-    def on_get(self, _request, response):
-        response.data = bytes(64 * 1024)
-
-
-class RunningServer:
-    """A server in a thread of its own.
-
-    Attributes:
-        slow_work: The futures that requests to /slow wait for, in order of arrival.
-    """
-
-    def __init__(self, listener=None):
-        self.slow_work = []
-        self.metrics = Metrics()
-        app = new_app({"/quick": Quick(), "/slow": Slow(), "/large": Large()})
-        app.add_middleware(TelemetryMiddleware(self.metrics))
-        app.set_error_serializer(serialize_error)
-        self.server = Server(App(self._begin, app), listener or listen(0), threading.Event())
-        self.thread = threading.Thread(target=self.server.run, daemon=True)
-        self.thread.start()
-
-    def _begin(self, environ):
-        if environ["PATH_INFO"] != "/slow":
-            return None
-        self.slow_work.append(Future())
-        return self.slow_work[-1]
-
-    def connect(self):
-        return Client(socket.create_connection(("127.0.0.1", self.server.port), timeout=TIMEOUT))
-
-    def request(self, path):
-        client = self.connect()
-        client.send_request(path)
-        return client
-
-    def wait_for_slow_requests(self, requests):
-        wait_until(lambda: len(self.slow_work) == requests)
-
-
-@dataclass(frozen=True)
-class Response:
-    status: int
-    headers: Message
-    body: bytes
-
-
-class Client:
-    """A client with one connection."""
-
-    def __init__(self, connection):
-        self.connection = connection
-        self._received = connection.makefile("rb")
-
-    def send_request(self, path, *headers, body=b""):
-        lines = [f"{'POST' if body else 'GET'} {path} HTTP/1.1", "Host: test", *headers]
-        if body:
-            lines.append(f"Content-Length: {len(body)}")
-        self.connection.sendall("\r\n".join([*lines, "", ""]).encode() + body)
-
-    def read_response(self):
-        """Read the next response."""
-        status = int(self._received.readline().split()[1])
-        headers = http.client.parse_headers(self._received)
-        return Response(status, headers, self._received.read(int(headers["Content-Length"])))
-
-    def status_and_body(self):
-        """Read the next response, and return its status and body."""
-        response = self.read_response()
-        return response.status, response.body
-
-    def is_closed(self):
-        """Whether the server closes the connection without sending more."""
-        return self._received.read(1) == b""
-
-
-GET = b"GET %s HTTP/1.1\r\nHost: test\r\n\r\n"
-
-
-@pytest.fixture
-def running(monkeypatch):
-    monkeypatch.setattr(server, "_CHECK_INTERVAL", 0.01)
-    monkeypatch.setattr(server, "_DRAIN_TIME", 0.0)
-    monkeypatch.setattr(server, "_MIN_SHUTDOWN_TIME", 0.1)
-    running = RunningServer()
-    yield running
-    running.server.stop()
-    running.thread.join(TIMEOUT)
 
 
 def test_one_connection_serves_many_requests(running):
     client = running.request("/quick")
     response = client.read_response()
     assert (response.status, response.body) == (200, b"quick")
-    names = ["Cache-Control", "Connection", "Content-Length", "Content-Type", "Date", "X-Request-Id"]
+    names = ["Cache-Control", "Connection", "Content-Length", "Content-Type", "Date", "Server", "X-Request-Id"]
     assert sorted(response.headers) == names
+    assert response.headers["Server"] == "waitress"
     for body in (b"one", b"two"):
         client.send_request("/quick", body=body)
         assert client.status_and_body() == (200, body)
@@ -170,7 +57,7 @@ def test_client_that_reads_nothing_is_disconnected(running, monkeypatch):
     with pytest.raises(TimeoutError):
         client.connection.sendall(GET % b"/large" * 1_000_000)
     assert running.request("/quick").status_and_body() == (200, b"quick")
-    assert max(len(one._reader.unread) for one in running.server.connections) < 200_000
+    assert max(len(one.requests) * len(GET) + one.total_outbufs_len for one in running.server.connections) < 200_000
     monkeypatch.setattr(server, "_IDLE_TIMEOUT", 0.1)
     wait_until(lambda: not running.server.connections)
 
@@ -195,10 +82,9 @@ def test_disconnected_client_does_not_affect_others(running, headers):
     running.wait_for_slow_requests(1)
     other = running.request("/slow")
     running.wait_for_slow_requests(2)
-    client._received.close()
-    client.connection.close()
+    client.close()
     # Both requests finish at the same moment, like the increments of one batch.
-    running.server._loop.call_soon_threadsafe(lambda: [work.set_result(b"slow") for work in running.slow_work])
+    running.server._waitress.trigger.pull_trigger(lambda: [work.set_result(b"slow") for work in running.slow_work])
     assert other.status_and_body() == (200, b"slow")
 
 
@@ -242,11 +128,26 @@ def test_only_inactive_clients_are_disconnected_after_timeout(running, monkeypat
     assert waiting.status_and_body() == (200, b"slow")
 
 
+def test_trickling_request_times_out(running, monkeypatch):
+    monkeypatch.setattr(server, "_ARRIVAL_TIMEOUT", 0.5)
+    client = running.connect()
+    client.connection.sendall(b"GET /quick?")
+
+    def is_reset():
+        try:
+            client.connection.sendall(b"a")
+        except ConnectionError:
+            return True
+        return False
+
+    wait_until(is_reset)
+
+
 def test_connection_is_open_after_60_idle_seconds(running):
     client = running.connect()
     wait_until(lambda: running.server.connections)
     [connection] = running.server.connections
-    connection._active_at -= 65
+    connection.active_at -= 65
     time.sleep(0.1)  # meanwhile, the server checks for idle connections several times
     client.send_request("/quick")
     assert client.status_and_body() == (200, b"quick")
@@ -261,7 +162,7 @@ def test_idle_connections_are_closed_when_crowded(running, monkeypatch):
 
 
 def test_old_connection_is_closed_after_last_response(running, monkeypatch):
-    monkeypatch.setattr(connection, "_LIFETIME", (0.0, 0.0))
+    monkeypatch.setattr(threadless_waitress, "_LIFETIME", (0.0, 0.0))
     client = running.connect()
     client.connection.sendall(GET % b"/quick" * 3)
     assert [client.read_response().headers["Connection"] for _ in range(3)] == ["keep-alive", "keep-alive", "close"]
@@ -298,6 +199,7 @@ def test_draining_server_serves_but_closes_connections(running, monkeypatch):
 
 def test_stopping_server_accepts_connections_during_drain_time(monkeypatch, clock):
     monkeypatch.setattr(server, "time", SimpleNamespace(monotonic=clock))
+    monkeypatch.setattr(server, "_MIN_SHUTDOWN_TIME", 0.0)
     running = RunningServer()
     running.server.stop()
     for _ in range(4):
@@ -320,10 +222,7 @@ def test_new_connection_is_served_after_drain_time(running, monkeypatch):
 
 def test_server_on_shared_port_stops_without_errors(running, monkeypatch):
     monkeypatch.setattr(server, "_MIN_SHUTDOWN_TIME", 2.0)  # on a busy machine, a request may lag behind its connection
-    # `dup` reads the blocking mode, and sets it again for both sockets. So it must not race with the server's start,
-    # which makes the listener non-blocking. The server would hang in `accept`.
-    assert running.request("/quick").status_and_body() == (200, b"quick")
-    port = running.server._listener.dup()
+    port = running.server._waitress.socket.dup()
     ending = RunningServer(port)
     ending.server.stop()
     while ending.thread.is_alive():

@@ -1,0 +1,125 @@
+"""A small app on the server for clients, and a client that sends raw requests to it."""
+
+import http.client
+import socket
+import threading
+from concurrent.futures import Future
+from dataclasses import dataclass
+from email.message import Message
+
+from counter.http.environ import PENDING, App
+from counter.http.responses import serialize_error
+from counter.http.server import Server
+from counter.http.telemetry import TelemetryMiddleware
+from counter.metrics import Metrics
+from service.falcon_app import new_app
+from service.sockets import listen
+from tests.waiting import TIMEOUT, wait_until
+
+
+class Quick:
+    def on_get(self, _request, response):
+        response.data = b"quick"
+
+    def on_post(self, request, response):
+        response.data = request.stream.read()
+
+
+class Slow:
+    def on_get(self, request, response):
+        response.data = request.env[PENDING].result()
+
+
+class Large:
+    def on_get(self, request, response):
+        response.data = bytes(request.get_param_as_int("size", default=64 * 1024))
+
+
+class Url:
+    def on_get(self, request, response):
+        response.text = request.url
+
+
+class InvalidHeader:
+    def on_get(self, _request, response):
+        response.set_header("X-Lines", "one\ntwo")
+
+
+class RunningServer:
+    """A server in a thread of its own.
+
+    Attributes:
+        slow_work: The futures that requests to /slow wait for, in order of arrival.
+    """
+
+    def __init__(self, listener=None):
+        self.slow_work = []
+        self.metrics = Metrics()
+        app = new_app(
+            {"/quick": Quick(), "/slow": Slow(), "/large": Large(), "/url": Url(), "/invalid": InvalidHeader()}
+        )
+        app.add_middleware(TelemetryMiddleware(self.metrics))
+        app.set_error_serializer(serialize_error)
+        self.server = Server(App(self._begin, app), listener or listen(0), threading.Event())
+        self.thread = threading.Thread(target=self.server.run, daemon=True)
+        self.thread.start()
+
+    def _begin(self, environ):
+        if environ["PATH_INFO"] != "/slow":
+            return None
+        self.slow_work.append(Future())
+        return self.slow_work[-1]
+
+    def connect(self):
+        return Client(socket.create_connection(("127.0.0.1", self.server.port), timeout=TIMEOUT))
+
+    def request(self, path):
+        client = self.connect()
+        client.send_request(path)
+        return client
+
+    def wait_for_slow_requests(self, requests):
+        wait_until(lambda: len(self.slow_work) == requests)
+
+
+@dataclass(frozen=True)
+class Response:
+    status: int
+    headers: Message
+    body: bytes
+
+
+class Client:
+    """A client with one connection."""
+
+    def __init__(self, connection):
+        self.connection = connection
+        self._received = connection.makefile("rb")
+
+    def send_request(self, path, *headers, body=b""):
+        lines = [f"{'POST' if body else 'GET'} {path} HTTP/1.1", "Host: test", *headers]
+        if body:
+            lines.append(f"Content-Length: {len(body)}")
+        self.connection.sendall("\r\n".join([*lines, "", ""]).encode() + body)
+
+    def read_response(self):
+        """Read the next response."""
+        status = int(self._received.readline().split()[1])
+        headers = http.client.parse_headers(self._received)
+        return Response(status, headers, self._received.read(int(headers["Content-Length"])))
+
+    def status_and_body(self):
+        """Read the next response, and return its status and body."""
+        response = self.read_response()
+        return response.status, response.body
+
+    def close(self):
+        self._received.close()
+        self.connection.close()
+
+    def is_closed(self):
+        """Whether the server closes the connection without sending more."""
+        return self._received.read(1) == b""
+
+
+GET = b"GET %s HTTP/1.1\r\nHost: test\r\n\r\n"

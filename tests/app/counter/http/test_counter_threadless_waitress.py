@@ -1,0 +1,174 @@
+"""The overrides of waitress's server, and the traps that they avoid."""
+
+import json
+import select
+import socket
+import struct
+import tempfile
+import threading
+import time
+import tracemalloc
+from contextlib import ExitStack
+from unittest.mock import Mock, patch
+
+import pytest
+from waitress import wasyncore
+from waitress.adjustments import Adjustments
+
+from counter.http import threadless_waitress
+from counter.http.environ import App
+from counter.http.parser import Parser
+from counter.http.threadless_waitress import Channel, ThreadlessServer
+from service import http_server
+from service.falcon_app import FunctionResource, new_app
+from service.sockets import listen
+from tests.app.counter.http.running_server import GET, Client
+from tests.waiting import TIMEOUT
+
+# If waitress renamed one of these, it would silently stop calling ours.
+OVERRIDES = {
+    Channel: {"parser_class", "task_class", "error_task_class", "received", "service", "send", "handle_write"},
+    ThreadlessServer: {"channel_class", "add_task", "pull_trigger", "readable", "handle_accept"},
+    Parser: {"received", "parse_header"},
+    http_server.RedactingParser: {"parse_header"},
+    http_server._Channel: {"parser_class", "handle_expt"},
+    http_server.HttpServer: {"channel_class", "handle_accept"},
+}
+
+
+@pytest.fixture
+def is_shared():
+    return False
+
+
+@pytest.fixture
+def get_body():
+    return Mock(return_value=b"quick")
+
+
+@pytest.fixture
+def stepped(is_shared, get_body):
+    """A server whose loop runs only when the test calls `serve_once`."""
+    app = App(lambda _: None, new_app({"/quick": FunctionResource(get_body)}))
+    server = ThreadlessServer(app, listen(0, "127.0.0.1"), threading.Event(), is_shared=is_shared)
+    yield server
+    wasyncore.close_all(server._map)
+
+
+@pytest.fixture
+def connect(stepped):
+    with ExitStack() as stack:
+        yield lambda: Client(stack.enter_context(socket.create_connection(stepped.socket.getsockname(), TIMEOUT)))
+
+
+@pytest.mark.parametrize("subclass", OVERRIDES)
+def test_everything_overridden_exists_in_waitress(subclass):
+    waitress_class = next(base for base in subclass.__mro__ if base.__module__.startswith("waitress."))
+    overridden = {name for name in vars(subclass) if not name.startswith("__") and hasattr(waitress_class, name)}
+    assert overridden == OVERRIDES[subclass]
+
+
+def test_environment_is_complete(running):
+    assert running.request("/url?a=b").status_and_body() == (200, b"http://test/url?a=b")
+
+
+def test_error_inside_waitress_has_unknown_outcome(running):
+    response = running.request("/invalid").read_response()
+    assert (response.status, json.loads(response.body)["outcome"]) == (500, "unknown")
+    assert response.headers["X-Request-Id"]
+
+
+def test_no_worker_threads_are_started():
+    with patch.object(threading.Thread, "start") as start:
+        server = ThreadlessServer(App(Mock(), Mock()), listen(0), threading.Event(), is_shared=False)
+    wasyncore.close_all(server._map)
+    start.assert_not_called()
+
+
+def test_unread_responses_block_nobody_and_use_no_file(running, monkeypatch):
+    monkeypatch.setattr(tempfile, "TemporaryFile", Mock(side_effect=OSError("read-only file system")))
+    size = 2 * Adjustments.outbuf_high_watermark
+    client = running.connect()
+    client.connection.sendall(GET % (b"/large?size=%d" % size) * 2)
+    select.select([client.connection], [], [], TIMEOUT)
+    assert running.request("/quick").status_and_body() == (200, b"quick")
+    assert [len(client.read_response().body) for _ in range(2)] == [size, size]
+
+
+def test_connection_does_not_keep_old_responses(running):
+    client = running.connect()
+    tracemalloc.start()
+    try:
+        for _ in range(200):
+            client.send_request("/large")
+            assert client.read_response().status == 200
+        in_use, _ = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert in_use < 50 * 64 * 1024
+
+
+def test_headers_and_body_are_sent_together(running):
+    with patch.object(wasyncore.dispatcher, "send", autospec=True, side_effect=wasyncore.dispatcher.send) as send:
+        assert running.request("/quick").status_and_body() == (200, b"quick")
+    assert send.call_count == 1
+
+
+@pytest.mark.parametrize(("lifetime", "headers"), [(TIMEOUT, ["Keep-Alive"]), (0, ["close"])])
+def test_http_1_0_gets_one_connection_header(running, monkeypatch, lifetime, headers):
+    monkeypatch.setattr(threadless_waitress, "_LIFETIME", (lifetime, lifetime))
+    client = running.connect()
+    client.connection.sendall(b"GET /quick HTTP/1.0\r\nConnection: keep-alive\r\n\r\n")
+    assert client.read_response().headers.get_all("Connection") == headers
+
+
+def test_loop_does_not_visit_idle_connections(stepped, connect):
+    active, *_idle = [connect() for _ in range(20)]
+    while len(stepped.active_channels) < 20:
+        stepped.serve_once(TIMEOUT)
+    active.send_request("/quick")
+    with patch.object(Channel, "readable", autospec=True, side_effect=Channel.readable) as readable:
+        stepped.serve_once(TIMEOUT)
+    assert active.status_and_body() == (200, b"quick")
+    assert len({call.args[0] for call in readable.call_args_list}) == 1
+
+
+def test_urgent_data_does_not_wake_the_loop(stepped, connect):
+    client = connect()
+    stepped.serve_once(TIMEOUT)
+    client.connection.send(b"!", socket.MSG_OOB)
+    started_at = time.monotonic()
+    stepped.serve_once(0.1)
+    assert time.monotonic() - started_at >= 0.1
+
+
+@pytest.mark.parametrize(("is_shared", "accepted"), [(False, Adjustments.connection_limit + 20), (True, 1)])
+def test_one_round_accepts_all_unless_port_is_shared(stepped, connect, accepted):
+    for _ in range(Adjustments.connection_limit + 20):
+        connect()
+    stepped.serve_once(TIMEOUT)
+    assert len(stepped.active_channels) == accepted
+
+
+def test_new_client_can_reuse_a_closed_file_descriptor(stepped, connect):
+    connect()
+    stepped.serve_once(TIMEOUT)
+    [old] = stepped.active_channels.values()
+    new = connect()
+    stepped.disconnect(old)
+    stepped.serve_once(TIMEOUT)
+    new.send_request("/quick")
+    stepped.serve_once(TIMEOUT)
+    assert new.status_and_body() == (200, b"quick")
+
+
+def test_app_answers_even_if_client_has_reset(stepped, connect, get_body):
+    """Otherwise, an increment would be counted, but be missing from the metrics."""
+    client = connect()
+    stepped.serve_once(TIMEOUT)
+    client.send_request("/quick")
+    client.connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    client.close()
+    while stepped.active_channels:
+        stepped.serve_once(TIMEOUT)
+    get_body.assert_called_once()
