@@ -1,4 +1,4 @@
-"""The waitress server for low-traffic ports, and the parser and the base class that the client port shares with it."""
+"""The waitress server for low-traffic ports. The client port shares its parser and its base class."""
 
 import socket
 from collections import Counter
@@ -53,8 +53,8 @@ class HttpServer(ListeningServer):
 
     def __init__(self, app: object, port: int, address: str = "", **options: Any) -> None:  # noqa: ANN401
         """Listen on the port, and serve once `run` is called. `options` are passed to waitress. Raises OSError."""
-        never_reached = 2 * MAX_CONNECTIONS
-        super().__init__(app, listen(port, address), connection_limit=never_reached, asyncore_use_poll=True, **options)
+        limit = 2 * MAX_CONNECTIONS  # never reached, because `handle_accept` closes old connections
+        super().__init__(app, listen(port, address), connection_limit=limit, asyncore_use_poll=True, **options)
 
     def handle_accept(self) -> None:
         """Accept a connection. Above the limit, close the longest-idle connection of the host that has the most."""

@@ -50,7 +50,7 @@ _BOUNDS = [
 def delete_old_results(cluster: Cluster, retention: float, capacity: int, wait: Callable[[float], bool]) -> None:
     """Scan all results once, and delete those that are older than `retention` seconds.
 
-    `capacity`, in bytes, limits how many one pass deletes. The rest are left for the next passes.
+    `capacity`, in bytes, limits the number of deletions. Later passes delete the remaining results.
     `wait` is called after each slice, with the seconds to wait, and returns whether to stop.
 
     Raises ReceiptLostError and EtcdError.
