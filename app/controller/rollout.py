@@ -37,7 +37,7 @@ def member_to_update(facts: Facts, starting: Collection[int]) -> int | None:
     staying = serving - rollout.terminating
     # Skip a member that is ready but not serving, because it may be hanging. Once it counts as down, it is replaced
     # with the shorter grace period.
-    spare = [member for member in outdated & serving if facts.voter_count == 1 or _is_quorum(staying - {member}, facts)]
+    spare = [member for member in outdated & serving if facts.voter_count == 1 or _is_spare(member, staying, facts)]
     # Update the leader last, so that the leadership changes only once.
     return min(spare, key=lambda member: (member == facts.leader, member), default=None)
 
@@ -55,7 +55,7 @@ def members_allowed_to_stop(facts: Facts) -> frozenset[int]:
     serving = facts.serving - (facts.kubernetes.rollout.terminating - asking)
     allowed = set()
     for member in sorted(asking):
-        if _is_quorum(serving - {member}, facts) or member not in serving | ready:
+        if _is_spare(member, serving, facts) or member not in serving | ready:
             serving -= {member}
             allowed.add(member)
     return frozenset(allowed)
@@ -72,5 +72,13 @@ def _works(member: int, facts: Facts, starting: Collection[int]) -> bool:
     return not member_facts.is_waiting or not (member in starting or member in facts.kubernetes.last_failures)
 
 
-def _is_quorum(members: Collection[int], facts: Facts) -> bool:
-    return 2 * len(members) > facts.voter_count
+def _is_spare(member: int, serving: frozenset[int], facts: Facts) -> bool:
+    """Return whether the other `serving` members are a quorum without `member`.
+
+    Only ready members can stand in for a ready one. After a partition, a member can look healthy for half a minute
+    before it can acknowledge a write. Any serving member can stand in for an unready one, so that an update still
+    repairs a deployment whose readiness probes fail.
+    """
+    ready = facts.kubernetes.rollout.ready
+    others = (serving & ready if member in ready else serving) - {member}
+    return 2 * len(others) > facts.voter_count

@@ -487,7 +487,9 @@ class World:
                 raise ViolationError("an update continues before the last member is back")
             if other.revision != self.revision and not (other.is_ready or is_serving):
                 raise ViolationError("an update replaces a member that serves before those that are down")
-            if other.revision != self.revision and is_serving and member.number == facts.leader in facts.serving:
+            # An unready leader goes first if the quorum needs all ready members.
+            is_ready_leader = member.is_ready and member.number == facts.leader in facts.serving
+            if other.revision != self.revision and is_serving and is_ready_leader:
                 raise ViolationError("the leader is not updated last")
         if self.members_wanted > 1:
             self.check_stop({member.number}, facts)
@@ -502,6 +504,9 @@ class World:
         """Check that a quorum remains after these serving members stop."""
         if stopping and not facts.quorum:
             raise ViolationError("a member may stop during an election")
+        ready = facts.kubernetes.rollout.ready
+        if stopping & ready and 2 * len(ready - {min(stopping & ready)}) <= facts.voter_count:
+            raise ViolationError("a ready member may stop although too few others are ready")
         for cluster, _, data_dirs in self.quorums() if facts.quorum else ():
             members = [member for member in self.members if member.data_dir in data_dirs and not member.may_stop]
             others = [member for member in members if member.number not in stopping]

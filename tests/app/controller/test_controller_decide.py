@@ -169,6 +169,17 @@ def test_update_replaces_the_leader_last(outdated, member):
 
 
 @pytest.mark.parametrize(
+    ("outdated", "ready", "member"),
+    [({0, 1, 2}, {0, 1}, 2), ({0, 1, 2}, set(), 1), ({0, 2}, {1}, 2), ({0}, {1, 2}, 0)],
+    ids=["after a partition", "all probes fail", "one is repaired", "two are repaired"],
+)
+def test_update_replaces_unready_members_first(outdated, ready, member):
+    kubernetes, statuses = kubernetes_with(outdated=outdated, ready=ready), {0: Status(100, 77, 100, 1)}
+    decision = decide_on(RUNNING, kubernetes=kubernetes, quorum=QUORUM, statuses=statuses)
+    assert decision.actions == (DeletePod(member, UIDS[member]),)
+
+
+@pytest.mark.parametrize(
     ("member_facts", "last_failures", "continues"),
     [
         (RUNNING[0], {}, True),
@@ -194,6 +205,8 @@ def test_update_without_quorum_needs_working_updated_member(member_facts, last_f
         (ONE_DOWN, {0, 2}, {}, {0}),
         (QUORUM, {1, 2}, {}, {1}),
         (QUORUM, {2}, {"terminating": {1, 2}}, set()),
+        (QUORUM, {0}, {"ready": {0, 1}}, set()),
+        (QUORUM, {0, 2}, {"ready": {0, 1}}, {2}),
         (None, {2}, {"ready": {2}}, set()),
         (None, {2}, {}, {2}),
     ],
@@ -203,6 +216,8 @@ def test_update_without_quorum_needs_working_updated_member(member_facts, last_f
         "one of them is down",
         "two ask at once",
         "another one is stopping",
+        "another one is not ready",
+        "one of them is not ready",
         "election",
         "no quorum for long",
     ],
