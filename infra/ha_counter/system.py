@@ -112,9 +112,9 @@ class HaCounter(pulumi.ComponentResource):
     """A highly available counter, as a component for other Pulumi programs. A stack can have only one."""
 
     node_port: pulumi.Output[int]
-    """The Service's node port, or 0 if the Service's type is ClusterIP."""
+    """The Service's node port, or 0 if the Service's type is ClusterIP. It resolves once the replicas are ready."""
     url: pulumi.Output[str]
-    """The URL for clients in the cluster."""
+    """The URL for clients in the cluster. It resolves once the replicas are ready."""
     namespace: pulumi.Output[str]
     """The namespace that the counter is in."""
 

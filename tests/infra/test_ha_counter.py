@@ -11,7 +11,7 @@ from ha_counter import HaCounter
 from ha_counter.errors import CommandError
 from tests.infra.component import ARGS, run_with
 from tests.infra.configs import dev_config
-from tests.infra.program_run import ROOT, readable_inputs, run_program
+from tests.infra.program_run import DEPLOYMENT, ROOT, readable_inputs, run_program
 from tests.ops.clusters import cluster, node
 
 
@@ -30,6 +30,15 @@ pulumi.export("namespace", mine.namespace)
     assert {(resource.type, resource.name): resource.inputs for resource in mine.resources} == {**made, component: {}}
     assert [each.name for each in mine.resources if "pulumi:pulumi:Stack::" in each.options.parent] == ["mine"]
     assert mine.outputs == {name: run.outputs[name] for name in ("nodeport", "namespace")}
+
+
+@pytest.mark.parametrize("output", ["url", "node_port"])
+def test_user_of_an_output_waits_for_the_replicas(tmp_path, output):
+    run = run_with(f'pulumi.CustomResource("a:b:Job", "job", {{"to": HaCounter("mine", ARGS).{output}}})', tmp_path)
+
+    job = run.find("a:b:Job", "job")
+    assert job.inputs["to"]
+    assert run.find(DEPLOYMENT, "counter-deployment").urn in job.options.dependencies
 
 
 def test_provider_without_context_is_refused(tmp_path):

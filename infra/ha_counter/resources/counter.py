@@ -1,6 +1,8 @@
 """The counter: a Deployment, and the Service through which clients reach it."""
 
 import json
+from collections.abc import Sequence
+from operator import itemgetter
 
 import pulumi
 from pulumi_kubernetes.apps import v1 as apps
@@ -66,8 +68,12 @@ class Counter(pulumi.ComponentResource):
             spec=shared.resolved(_service),
             opts=pulumi.ResourceOptions(parent=self),
         )
-        self.node_port = service.spec.ports[0].node_port.apply(lambda port: port or 0)
-        self.url = pulumi.Output.format("http://{}.{}.svc:{}", service.metadata.name, shared.namespace, _PORTS["http"])
+        # Pulumi does not wait for the Service's pods, so the outputs also depend on the Deployment. Unlike its other
+        # outputs, its URN is known in previews.
+        node_port = service.spec.ports[0].node_port.apply(lambda port: port or 0)
+        url = pulumi.Output.format("http://{}.{}.svc:{}", service.metadata.name, shared.namespace, _PORTS["http"])
+        self.node_port: pulumi.Output[int] = pulumi.Output.all(node_port, self.deployment.urn).apply(itemgetter(0))
+        self.url: pulumi.Output[str] = pulumi.Output.all(url, self.deployment.urn).apply(itemgetter(0))
         self.register_outputs({"node_port": self.node_port, "url": self.url})
 
 
