@@ -28,6 +28,9 @@ _EXPORT = "/snapshots"
 # An NFS volume must declare a size, but nothing enforces it. The real limit is the server's free space.
 _ANY_SIZE = {"storage": "1Gi"}
 
+# Pulumi's default wait for a claim warns that a claim without a StorageClass has none.
+_AWAIT_BOUND = {"pulumi.com/waitFor": "jsonpath={.status.phase}=Bound"}
+
 # A "hard" mount waits for a dead server forever and can't be unmounted, so its pod and the kubelet hang. With "soft",
 # requests fail once the connection breaks, which takes 7.5 s without an acknowledgment: `timeo` (2.5 s) for the first
 # attempt and for each of the `retrans` retries. However, a server whose disk hangs still acknowledges packets, and its
@@ -193,7 +196,7 @@ class NfsVolume(pulumi.ComponentResource):
         )
         claim = core.PersistentVolumeClaim(
             "snapshots",
-            metadata=shared.metadata(metadata, volume.metadata.name),
+            metadata=shared.metadata(metadata, volume.metadata.name, _AWAIT_BOUND),
             spec=core.PersistentVolumeClaimSpecArgs(
                 access_modes=["ReadWriteMany"],
                 storage_class_name="",
