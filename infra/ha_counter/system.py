@@ -25,7 +25,7 @@ from ha_counter.resources.namespaces import make_namespace
 from ha_counter.resources.network_policies import NetworkPolicies
 from ha_counter.resources.nfs import NfsServer, NfsVolume
 from ha_counter.resources.providers import make_provider
-from ha_counter.resources.shared import SharedArgs
+from ha_counter.resources.shared import SharedArgs, unprotected
 from ha_counter.resources.volume_growth import grow_volumes, warn_about_growth
 
 
@@ -44,7 +44,7 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
     # Don't rename this provider, or Pulumi would replace all objects that it has created.
     adopting = make_provider("namespace", settings, context, parent, adopts=True)
     in_cluster = pulumi.ResourceOptions(parent=parent, provider=cluster)
-    retained = pulumi.ResourceOptions(parent=parent, provider=adopting, retain_on_delete=True)
+    retained = unprotected(pulumi.ResourceOptions(parent=parent, provider=adopting, retain_on_delete=True))
     after_check = pulumi.ResourceOptions(parent=parent, provider=cluster, depends_on=[cluster])
 
     existing = inspection.namespaces.apply(lambda namespaces: namespaces.get(""))
@@ -68,8 +68,7 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
         retained=retained,
     )
     NetworkPolicies(shared)
-    if settings["monitoring"] == "operator":
-        Monitoring(shared)
+    monitoring = [Monitoring(shared)] if settings["monitoring"] == "operator" else []
 
     endpoints = Endpoints(shared)  # the ConfigMap `etcd-config`
     backup = None
@@ -84,7 +83,9 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
     etcd = EtcdCluster(shared, controller, backup)
     # The members' placement is known once they run.
     etcd.stateful_set.urn.apply(lambda _: resolved(settings, warn_about_placement))
-    counter = Counter(shared, endpoints, etcd)
+    # Replicas are not ready without etcd. They come after it, so that a failed rollout points to a problem in the
+    # replicas themselves. They come after the alerts, so that the alerts exist for as long as they do.
+    counter = Counter(shared, endpoints, after=[etcd.stateful_set, *monitoring])
     if not pulumi.runtime.is_dry_run():
         counter.deployment.urn.apply(lambda _: resolved(settings, warn_about_growth))
     backup_service = backup.service if backup else None

@@ -14,7 +14,7 @@ _DIGEST = "sha256:" + "1" * 64
 
 # Each config's differences from the dev stack. In the dev stack, three members use TLS, pods prefer different zones,
 # images are pushed, and snapshots are on the NFS server.
-_CHANGES: Mapping[str, Mapping[str, str]] = {
+CHANGES: Mapping[str, Mapping[str, str]] = {
     "plain": {"etcdTls": "false"},
     "members-5": {"etcdMembers": "5"},
     "spread-required": {"spread": "required"},
@@ -48,7 +48,7 @@ _CHANGES: Mapping[str, Mapping[str, str]] = {
     "registry-login": {"registryUser": "somebody", "registryPassword": "hunter2"},
 }
 
-CONFIG_NAMES = (DEV, *_CHANGES)
+CONFIG_NAMES = (DEV, *CHANGES)
 
 
 def dev_config() -> dict[str, str]:
@@ -64,7 +64,7 @@ def dev_config() -> dict[str, str]:
 @cache
 def config_run(name: str) -> ProgramRun:
     """Return the result of running the program with a config. The result is cached, so tests must not modify it."""
-    return run_program({**dev_config(), **_CHANGES.get(name, {})})
+    return run_program({**dev_config(), **CHANGES.get(name, {})})
 
 
 FIRST = {

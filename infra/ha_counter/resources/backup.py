@@ -15,7 +15,7 @@ from ha_counter.config.settings import Settings
 from ha_counter.names import PORTS, Workload
 from ha_counter.resources.endpoints import Endpoints
 from ha_counter.resources.pods import env_from_cpu_limit, env_from_pod, http_probe, pod_template, tcp_probe
-from ha_counter.resources.shared import SharedArgs, labels
+from ha_counter.resources.shared import SharedArgs, labels, unprotected
 from ha_counter.resources.workloads import (
     AWAIT_ROLLOUT,
     SINGLE_POD_UPDATE,
@@ -99,7 +99,7 @@ def _make_access_keys(shared: SharedArgs, parent: pulumi.Resource) -> core.Secre
             "access-key-id": encoded(shared.settings["offsite_access_key_id"]),
             "secret-access-key": encoded(shared.settings["offsite_secret_access_key"]),
         },
-        opts=pulumi.ResourceOptions(parent=parent),
+        opts=unprotected(pulumi.ResourceOptions(parent=parent)),
     )
 
 

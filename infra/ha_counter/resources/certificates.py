@@ -11,7 +11,7 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from ha_counter.config.settings import Settings, needed_images
 from ha_counter.names import MEMBER_NAMES, Workload
-from ha_counter.resources.shared import labels
+from ha_counter.resources.shared import labels, unprotected
 
 # The etcd user that each certificate identifies. `root` has all permissions, and so does anyone with a shell in a
 # member's pod.
@@ -43,7 +43,7 @@ class Certificates(pulumi.ComponentResource):
     """
 
     def __init__(self, settings: Settings, namespace: pulumi.Input[str], opts: pulumi.ResourceOptions) -> None:
-        super().__init__("ha-counter:index:Certificates", "certificates", None, opts)
+        super().__init__("ha-counter:index:Certificates", "certificates", None, unprotected(opts))
         # The first CA signs the certificates. Pods trust all CAs in the list.
         numbers = settings["etcd_authorities"].split(",")
         hook = pulumi.ResourceHook("authorities", check_authority_change, pulumi.ResourceHookOptions(on_dry_run=True))

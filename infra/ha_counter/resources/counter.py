@@ -13,7 +13,6 @@ from ha_counter.config import sizing
 from ha_counter.config.outputs import resolved
 from ha_counter.names import PORTS, Workload
 from ha_counter.resources.endpoints import Endpoints
-from ha_counter.resources.etcd import EtcdCluster
 from ha_counter.resources.pods import env_from_pod, http_probe, pod_template
 from ha_counter.resources.shared import SharedArgs, labels
 from ha_counter.resources.spread import spread_replicas
@@ -35,7 +34,7 @@ class Counter(pulumi.ComponentResource):
         url: The URL for clients in the cluster.
     """
 
-    def __init__(self, shared: SharedArgs, endpoints: Endpoints, etcd: EtcdCluster) -> None:
+    def __init__(self, shared: SharedArgs, endpoints: Endpoints, after: Sequence[pulumi.Resource]) -> None:
         super().__init__("ha-counter:index:Counter", "counter", None, shared.opts)
         start_seconds = resolved(shared.settings, sizing.replica_start_seconds)
         self.deployment = apps.Deployment(
@@ -52,11 +51,9 @@ class Counter(pulumi.ComponentResource):
                 progress_deadline_seconds=pulumi.Output.from_input(start_seconds).apply(lambda seconds: 120 + seconds),
                 template=shared.resolved(lambda plain: _pods(plain, endpoints)),
             ),
-            # Replicas are not ready without etcd. They are deployed after etcd, so that a failed rollout points to a
-            # problem in the replicas themselves.
             opts=pulumi.ResourceOptions(
                 parent=self,
-                depends_on=[etcd.stateful_set],
+                depends_on=after,
                 custom_timeouts=rollout_timeouts(shared.settings["counter_replicas"], start_seconds=start_seconds),
             ),
         )

@@ -11,6 +11,7 @@ from ha_counter.config.parsing import volume_size_problems
 from ha_counter.config.rules import as_text
 from ha_counter.config.settings import Settings, config_key
 from ha_counter.kube.kubeconfig import command_flags
+from ha_counter.resources.shared import unprotected
 
 _FIXED = [name for name, key in KEYS.items() if key.fixed_because]
 
@@ -65,7 +66,7 @@ def first_values(
     hook = pulumi.ResourceHook("context", refuse_for_new_stack, pulumi.ResourceHookOptions(on_dry_run=True))
     hooks = pulumi.ResourceHookBinding(before_create=[hook])
     # Ignore later values, so that a rejected change leaves no trace in the stack's state.
-    opts = pulumi.ResourceOptions(parent=parent, hooks=hooks, ignore_changes=["input"])
+    opts = unprotected(pulumi.ResourceOptions(parent=parent, hooks=hooks, ignore_changes=["input"]))
     stashes: list[pulumi.Stash] = []
     for name, keys in stashed_keys.items():
         # The second stash waits for the first, whose hook reports all problems of a new stack at once.

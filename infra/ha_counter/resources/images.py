@@ -15,7 +15,7 @@ from ha_counter.checks.platform import detect_platform, node_selector
 from ha_counter.config.outputs import cluster_address, resolved
 from ha_counter.config.settings import Settings, needed_images
 from ha_counter.kube.image_loader import load_into_nodes
-from ha_counter.resources.shared import labels
+from ha_counter.resources.shared import labels, unprotected
 from ha_counter.source import SOURCE
 
 
@@ -30,7 +30,7 @@ class Images(pulumi.ComponentResource):
 
     def __init__(self, settings: Settings, cluster: pulumi.Input[str], opts: pulumi.ResourceOptions) -> None:
         """`cluster` is a value that changes when the cluster is replaced by a new one."""
-        super().__init__("ha-counter:index:Images", "images", None, opts)
+        super().__init__("ha-counter:index:Images", "images", None, unprotected(opts))
         self._settings = settings
         needed = needed_images(settings["snapshot_volume"])
         is_built = settings["image_delivery"] != "existing"
@@ -135,7 +135,7 @@ def make_pull_secrets(
         metadata=ObjectMetaArgs(namespace=namespace, labels=labels("registry-login", "images")),
         type="kubernetes.io/dockerconfigjson",
         data={".dockerconfigjson": pulumi.Output.secret(resolved(settings, _docker_config))},
-        opts=opts,
+        opts=unprotected(opts),
     )
     return [secret.metadata.name]
 

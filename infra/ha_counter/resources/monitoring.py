@@ -5,7 +5,7 @@ import yaml
 from pulumi_kubernetes.apiextensions import CustomResource
 
 from ha_counter.kube.objects import PART_OF
-from ha_counter.resources.shared import SharedArgs, labels
+from ha_counter.resources.shared import SharedArgs, labels, unprotected
 from ha_counter.source import SOURCE
 
 
@@ -13,7 +13,7 @@ class Monitoring(pulumi.ComponentResource):
     """A PodMonitor and a PrometheusRule. The cluster must have the operator."""
 
     def __init__(self, shared: SharedArgs) -> None:
-        super().__init__("ha-counter:index:OperatorObjects", "monitoring", None, shared.opts)
+        super().__init__("ha-counter:index:OperatorObjects", "monitoring", None, unprotected(shared.opts))
         specs = {
             "PodMonitor": {
                 "selector": {"matchLabels": PART_OF},

@@ -16,7 +16,7 @@ from ha_counter.resources.images import make_pull_secrets
 from ha_counter.resources.namespaces import make_namespace
 from ha_counter.resources.pods import pod_template
 from ha_counter.resources.released_volume import rebinding_hooks
-from ha_counter.resources.shared import SharedArgs, labels
+from ha_counter.resources.shared import SharedArgs, labels, unprotected
 from ha_counter.resources.workloads import AWAIT_ROLLOUT, rollout_timeouts, service_ports, volume_claim
 
 _LABELS = labels(Workload.NFS, "storage")
@@ -53,7 +53,7 @@ class NfsServer(pulumi.ComponentResource):
     """
 
     def __init__(self, shared: SharedArgs) -> None:
-        super().__init__("ha-counter:index:NfsServer", "nfs-server", None, shared.opts)
+        super().__init__("ha-counter:index:NfsServer", "nfs-server", None, unprotected(shared.opts))
         settings = shared.settings
         opts = pulumi.ResourceOptions(parent=self)
         retained = pulumi.ResourceOptions.merge(shared.retained, opts)
@@ -168,7 +168,7 @@ class NfsVolume(pulumi.ComponentResource):
 
     def __init__(self, shared: SharedArgs, export: pulumi.Input[str]) -> None:
         """`export` is HOST:/PATH."""
-        super().__init__("ha-counter:index:NfsVolume", "snapshots", None, shared.opts)
+        super().__init__("ha-counter:index:NfsVolume", "snapshots", None, unprotected(shared.opts))
         location = pulumi.Output.from_input(export)
         server = location.apply(lambda address: address.rpartition(":")[0].strip("[]"))
         path = location.apply(lambda address: address.rpartition(":")[2])

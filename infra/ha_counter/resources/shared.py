@@ -62,6 +62,14 @@ class SharedArgs:
         return ObjectMetaArgs(namespace=self.namespace, name=name, labels=labels, annotations=annotations)
 
 
+def unprotected(opts: pulumi.ResourceOptions) -> pulumi.ResourceOptions:
+    """Return the options for a resource that routine changes replace or remove, which `protect` would refuse.
+
+    A protected resource must depend on it. Otherwise, `pulumi destroy --skip-preview` would delete it.
+    """
+    return pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(protect=False))
+
+
 def labels(name: str, component: str) -> dict[str, str]:
     """Return all labels of an object: the workload that it belongs to, like `etcd`, and that workload's role, like
     `database`. Kubernetes recommends these keys:

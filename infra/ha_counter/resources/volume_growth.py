@@ -24,6 +24,7 @@ from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Cluster, Object, RefusedError, describe
 from ha_counter.kube.kubeconfig import command_flags
 from ha_counter.names import Workload
+from ha_counter.resources.shared import unprotected
 
 # Seconds to wait for the storage driver, or for a deletion. The kubelet resizes file systems about once a minute.
 TIMEOUT = 300.0
@@ -60,7 +61,8 @@ def grow_volumes(
 
     hook = pulumi.ResourceHook("volume-growth", grow, pulumi.ResourceHookOptions(on_dry_run=True))
     hooks = pulumi.ResourceHookBinding(before_create=[hook], before_update=[hook])
-    stash = pulumi.Stash("volume-sizes", input=sizes, opts=pulumi.ResourceOptions(parent=parent, hooks=hooks))
+    opts = unprotected(pulumi.ResourceOptions(parent=parent, hooks=hooks))  # a rollback to 1.4.0 removes the stash
+    stash = pulumi.Stash("volume-sizes", input=sizes, opts=opts)
     size = pulumi.Output.all(first_values, stash.output).apply(
         lambda both: resolved(settings, lambda plain: _member_volume_size(plain, both[0]["etcdStorage"], is_preview))
     )
