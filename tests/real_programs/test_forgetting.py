@@ -18,8 +18,8 @@ STEPS = steps(RUNBOOK, "Forget a deployment")
 
 LARGER_PROGRAM = """
 database = pulumi.CustomResource("shop:index:Database", "database")
-counter = HaCounter("our counter", ARGS, pulumi.ResourceOptions(depends_on=[database]))
-pulumi.CustomResource("shop:index:App", "client", {"url": counter.url})
+counter = HaCounter("our counter", ARGS, pulumi.ResourceOptions(depends_on=[database], protect=IS_PROTECTED))
+pulumi.CustomResource("shop:index:App", "HaCounter client", {"url": counter.url})
 """
 
 
@@ -42,6 +42,7 @@ def import_run(project, run):
         entry = entries[each.urn] = resource("$".join(ancestors[each.urn]), each.name, type=each.type)
         entry["parent"] = entries.get(options.parent, root)["urn"]
         entry["dependencies"] = [entries[urn]["urn"] for urn in options.dependencies]
+        entry["protect"] = options.protect
         if options.custom:
             entry |= {"custom": True, "id": "id"}
             if options.provider:
@@ -50,8 +51,9 @@ def import_run(project, run):
     project.type("stack", "import", stdin=json.dumps(state))
 
 
-def follow(project, *numbers):
-    commands = script(*(STEPS[number] for number in numbers), STACK="dev")
+def follow(project, *numbers, flags=""):
+    """Run some steps, with `flags` added to the last command. Returns all that they print."""
+    commands = f"exec 2>&1\n{script(*(STEPS[number] for number in numbers), STACK='dev')} {flags}"
     return subprocess.run(["bash", "-c", commands], cwd=project.folder, stdout=subprocess.PIPE, text=True).stdout
 
 
@@ -61,16 +63,30 @@ def names_in_state(project):
     return [each["urn"].rpartition("::")[2] for each in resources if each["custom"]]
 
 
-def test_unrelated_resource_stays_in_the_state(project, tmp_path):
-    import_run(project, run_with(LARGER_PROGRAM, tmp_path))
+@pytest.mark.parametrize(("is_protected", "flags"), [(False, ""), (True, "--force")])
+def test_unrelated_resource_stays_in_the_state(project, tmp_path, is_protected, flags):
+    import_run(project, run_with(f"IS_PROTECTED = {is_protected}{LARGER_PROGRAM}", tmp_path))
     before = names_in_state(project)
 
-    assert re.findall(r'\* "(.*?)"', follow(project, 1, 2)) == ["client"]
+    listing = follow(project, 1, 2)
+    assert "the following resources depend on it" in listing
+    assert re.findall(r'\* "(.*?)"', listing) == ["HaCounter client"]
     assert names_in_state(project) == before
 
     for _ in range(2):  # an operator may start over
-        follow(project, *STEPS)
+        follow(project, *STEPS, flags=flags)
         assert names_in_state(project) == ["database"]
+
+
+def test_listing_shows_pulumis_error(project, monkeypatch):
+    import_run(project, run_program(ARGS))
+    monkeypatch.setenv("urn", "urn:pulumi:dev::shop::ha-counter:index:HaCounter$pulumi:index:Stash::fixed-settings")
+
+    assert follow(project, 2).startswith("error: ")
+
+
+def test_steps_stop_without_a_counter(project):
+    assert "urn: parameter null or not set" in follow(project, 1, 3)
 
 
 @pytest.mark.parametrize("settings", [{}, {"createNamespace": "false", "snapshotVolume": "claim"}])

@@ -59,3 +59,15 @@ def changed_arguments(stack):
     variables = {"pulumi": SimpleNamespace(get_stack=lambda: stack), "settings": {}}
     exec(textwrap.dedent(code), variables)
     return {config_key(name): value for name, value in variables["settings"].items()}
+
+
+def test_check_of_rehearsal_shows_an_error(project, tmp_path, monkeypatch):
+    monkeypatch.setenv("PULUMI_CONFIG_PASSPHRASE", "mine")
+    project.type("login", tmp_path.as_uri())
+    project.type("stack", "init", "rehearsal")
+    project.type("config", "set", "fails", "yes")
+    command = script(steps(RUNBOOK, "Rehearse a recovery")[3])
+
+    check = subprocess.run(["bash", "-c", command], cwd=project.folder, stdout=subprocess.PIPE, text=True)
+
+    assert "the program fails" in check.stdout
