@@ -12,9 +12,10 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Any
 
 import falcon
+
+from counter.http.environ import CLIENT_NAME, Environ
 
 _HASH = re.compile("sha256:[0-9a-f]{64}")
 _CHALLENGE = 'Bearer realm="ha-counter"'
@@ -89,11 +90,19 @@ class Clients:
     def names(self) -> set[str]:
         return {client.name for client in (self.by_hash or {}).values()}
 
-    def identify(self, environ: Mapping[str, Any]) -> Client:
-        """Return the client that owns the request's token. Raises RefusedError if the token is missing or unknown."""
+    def identify(self, environ: Environ) -> Client:
+        """Return the client that owns the request's token, and store its name in `environ` for logs and metrics.
+
+        Raises RefusedError if the token is missing or unknown.
+        """
+        client = self._token_owner(environ.get("HTTP_AUTHORIZATION", ""))
+        environ[CLIENT_NAME] = client.name
+        return client
+
+    def _token_owner(self, authorization: str) -> Client:
         if self.by_hash is None:
             return EVERYBODY
-        scheme, _, token = environ.get("HTTP_AUTHORIZATION", "").partition(" ")
+        scheme, _, token = authorization.partition(" ")
         if scheme.lower() != "bearer" or not token.strip():
             raise RefusedError(Refusal.NO_TOKEN, "This request needs the header `Authorization: Bearer TOKEN`.")
         client = self.by_hash.get(token_hash(token.strip()))

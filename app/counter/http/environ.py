@@ -12,6 +12,9 @@ ARRIVED = "counter.arrived"
 PARSE_ERROR = "counter.parse_error"
 PENDING = "counter.pending"
 
+# The key for the name of the request's client, once it is identified. The name is "" if the config has no `clients`.
+CLIENT_NAME = "counter.client_name"
+
 # The key for fields that a handler adds to the request's debug log line.
 LOG_FIELDS = "counter.log_fields"
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import falcon
 
-from counter.http.environ import ARRIVED, LOG_FIELDS, PARSE_ERROR
+from counter.http.environ import ARRIVED, CLIENT_NAME, LOG_FIELDS, PARSE_ERROR
 from counter.metrics import Metrics
 from service.logs import current_request_id
 
@@ -41,7 +41,7 @@ class TelemetryMiddleware:
         seconds = time.monotonic() - request.env[ARRIVED]
         self._metrics.request_answered(request.uri_template, status, seconds)
         if _log.isEnabledFor(logging.DEBUG):
-            extra = {"fields": request.env.get(LOG_FIELDS, {})}
+            extra = {"fields": {"client": request.env.get(CLIENT_NAME) or None, **request.env.get(LOG_FIELDS, {})}}
             _log.debug("%s %s %s %.6f s", request.method, request.path, status[:3], seconds, extra=extra)
         current_request_id.set(None)
 

@@ -4,7 +4,7 @@ import falcon
 
 from counter.http import parameters
 from counter.http.access import Clients
-from counter.http.environ import LOG_FIELDS, PENDING, Environ, Work
+from counter.http.environ import CLIENT_NAME, LOG_FIELDS, PENDING, Environ, Work
 from counter.http.responses import UnknownOutcomeError, json_body, respond_with_value, result
 from counter.metrics import Metrics
 from counter.protocol.commit import OverLimit
@@ -14,9 +14,7 @@ from etcd.keys import repair_hint
 
 _log = logging.getLogger(__name__)
 
-# Keys in the WSGI environment.
-_CLIENT = "counter.client"
-_BY = "counter.by"
+_BY = "counter.by"  # a key in the WSGI environment
 
 
 class Increment:
@@ -33,7 +31,7 @@ class Increment:
         self._metrics = metrics
 
     def begin_get(self, environ: Environ, name: str = "") -> Work:
-        client = environ[_CLIENT] = self._clients.identify(environ)
+        client = self._clients.identify(environ)
         parameters.check_name(environ, name)
         client.require_count(name)
         parameters.reject_prefetch(environ)
@@ -61,7 +59,7 @@ class Increment:
 
     def _record(self, environ: Environ, increment: PendingIncrement) -> None:
         """Record a settled increment in the metrics, and add its details to the request's debug log line."""
-        client = environ[_CLIENT].name
+        client = environ[CLIENT_NAME]
         value = increment.outcome if isinstance(increment.outcome, int) else None
         self._metrics.increment_answered(increment.outcome, client)
         is_first_of_counter = increment.may_need_room and value == increment.above + increment.by
@@ -69,7 +67,6 @@ class Increment:
             self._metrics.room_taken(client)
         if _log.isEnabledFor(logging.DEBUG):
             environ[LOG_FIELDS] = {
-                "client": client or None,
                 "counter": increment.name,
                 "value": value,
                 "by": increment.by,

@@ -234,6 +234,28 @@ def test_debug_log_explains_each_value(send, caplog):
     assert "shop2" not in json.dumps(lines)
 
 
+@pytest.mark.parametrize(
+    ("path", "token", "status", "name"),
+    [
+        ("/increment/orders", "other2", 403, "other"),
+        ("/fetch/orders", "other2", 403, "other"),
+        ("/status", "other2", 403, "other"),
+        ("/increment/other?by=0", "other2", 400, "other"),
+        ("/counters", "other2", 200, "other"),
+        ("/increment/orders", "stranger", 401, None),
+    ],
+)
+def test_debug_log_names_client_but_no_token(send, caplog, path, token, status, name):
+    caplog.set_level("DEBUG", "counter.http")
+    send("GET", "/fetch", "shop")  # the next request on this connection must not inherit the name
+    assert send("GET", path, token).status == status
+
+    lines = [JsonFormatter("pod").format(each) for each in caplog.records if "GET" in each.getMessage()]
+    assert [json.loads(line)["client"] for line in lines] == ["shop", name]
+    assert token not in lines[1]
+    assert token_hash(token) not in lines[1]
+
+
 def test_metrics_have_only_known_labels(send, dependencies):
     for token in (None, "stranger", "stranger", "other", "shop", "shop2"):
         send("POST", "/increment/tickets-stranger", token)
