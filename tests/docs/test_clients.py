@@ -111,7 +111,7 @@ def test_no_command_has_token_as_argument():
 
 
 def test_bash_client_keeps_token_out_of_arguments(run_bash_client, install):
-    call = r"-q -sS -m 5 -w %\{http_code\} -X POST -H Accept: text/plain -H Idempotency-Key: \S+ -H @- http://\S+"
+    call = r"-q -sS -m 5 -w %\{http_code\} -X POST -d  -H Accept: text/plain -H Idempotency-Key: \S+ -H @- http://\S+"
     curl = install("curl", 'echo "$* 401"', accepts=[call])
     arguments = run_bash_client(COUNTER_TOKEN=TOKEN, PATH=f"{curl.parent}:/usr/bin:/bin").stderr
     assert "Idempotency-Key" in arguments

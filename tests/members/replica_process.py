@@ -17,8 +17,11 @@ APP = Path(__file__).parents[2] / "app"
 
 
 @contextmanager
-def replica_process(cluster: Cluster, app: Path = APP) -> Iterator[str]:
-    """Run a replica during the block, and yield its URL. `app` is the folder with the code of the release to run."""
+def replica_process(cluster: Cluster, app: Path = APP, token: str = "", **variables: str) -> Iterator[str]:
+    """Run a replica during the block, and yield its URL. `app` is the folder with the code of the release to run.
+
+    If the environment `variables` include clients, `token` must allow reading the counter without a name.
+    """
     port = unused_port()
     environment = {
         **os.environ,
@@ -29,19 +32,20 @@ def replica_process(cluster: Cluster, app: Path = APP) -> Iterator[str]:
         "PORT": str(port),
         "PEER_PORT": str(unused_port()),
         "METRICS_PORT": str(unused_port()),
+        **variables,
     }
     url = f"http://127.0.0.1:{port}"
     with subprocess.Popen([sys.executable, "-m", "counter"], env=environment) as process:
         try:
-            wait_until(lambda: _can_count(url), "the replica can count")
+            wait_until(lambda: _can_count(url, token), "the replica can count")
             yield url
         finally:
             process.kill()
 
 
-def _can_count(url: str) -> bool:
+def _can_count(url: str, token: str) -> bool:
     """Return whether a replica can read totals. It needs a receipt for that, as it does to count."""
     try:
-        return requests.get(f"{url}/fetch", timeout=5).ok
+        return requests.get(f"{url}/fetch", headers={"Authorization": f"Bearer {token}"}, timeout=5).ok
     except requests.RequestException:
         return False

@@ -12,7 +12,16 @@ from prometheus_client.parser import text_string_to_metric_families
 from local.machine import packages
 from tools.errors import exit_code
 
-_PACKAGES = {"promtool": "prometheus", "node": "nodejs", "curl": "curl", "envsubst": "gettext-base", "ip": "iproute2"}
+_PACKAGES = {
+    "promtool": "prometheus",
+    "node": "nodejs",
+    "curl": "curl",
+    "envsubst": "gettext-base",
+    "ip": "iproute2",
+    "uuidgen": "uuid-runtime",
+    "/usr/sbin/lighttpd": "lighttpd",
+    "/usr/lib/lighttpd/mod_openssl.so": "lighttpd-mod-openssl",
+}
 
 RULES = Path(__file__).parents[2] / "monitoring" / "rules.yaml"
 
