@@ -216,9 +216,13 @@ let lastClick = -Infinity;
 
 async function increment(name, key) {
   const response = await send(withCounter("increment", name), { method: "POST", headers: { "Idempotency-Key": key } });
-  if (response.status === 409) return "This click may have been counted, but its number is lost.";
-  if (response.status >= 400 && response.status < 500) throw new Refusal(await readError(response));
-  if (!response.ok) throw new Error(response.status);
+  if (!response.ok) {
+    // A proxy's error has no `outcome`, and is never final. A gateway may respond with 404 while no replica is ready.
+    const { message, outcome } = await response.json();
+    if (!outcome || response.status >= 500) throw new Error(response.status);
+    if (response.status === 409) return "This click may have been counted, but its number is lost.";
+    throw new Refusal(message);
+  }
   auth.forbidden.delete(withCounter("fetch", name)); // the client may have been granted permission since
   return `Yours is ${formatNumber((await response.json()).value)}.`;
 }

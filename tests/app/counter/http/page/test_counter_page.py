@@ -9,12 +9,14 @@ import subprocess
 
 import pytest
 
-# Stubs for the browser APIs that the page's script uses. The first increment gets no response, and the second a 503.
+# Stubs for the browser APIs that the page's script uses. Increments get the responses in `increments`, then a value.
 BROWSER = """
 const keys = [];
 const anything = new Proxy(() => anything, { get: () => anything });
 const field = { addEventListener() {}, reportValidity: () => true };
-const increments = [() => { throw TypeError("lost"); }, () => ({ status: 503 })];
+const lost = () => { throw TypeError("lost"); };
+const error = (status, body) => () => new Response(body, { status });
+const increments = [];
 globalThis.crypto ??= require("node:crypto").webcrypto; // Node.js 18 has it there
 Object.assign(globalThis, {
   addEventListener() {},
@@ -71,8 +73,18 @@ def test_page_uses_only_relative_urls(page):
 
 
 @pytest.mark.skipif(shutil.which("node") is None, reason="install Node.js, or run `make promtool` as root")
-def test_click_counts_once_despite_retries(page):
+@pytest.mark.parametrize(
+    "responses",
+    [
+        """lost, error(503, '{"outcome": "unknown"}')""",
+        """error(404, "404 page not found"), error(409, '{"message": "Conflict"}')""",  # from a proxy
+        """lost, lost, error(400, '{"outcome": "not_counted"}')""",
+        """lost, lost, error(409, '{"outcome": "unknown"}')""",
+    ],
+)
+def test_click_is_retried_until_response_is_final(page, responses):
     [script] = re.findall(r"<script[^>]*>(.*?)</script>", page.text, re.DOTALL)
-    process = subprocess.run(["node", "-"], input=BROWSER + script + TWO_CLICKS, capture_output=True, text=True)
+    program = f"{BROWSER}increments.push({responses});\n{script}{TWO_CLICKS}"
+    process = subprocess.run(["node", "-"], input=program, capture_output=True, text=True)
     first_try, second_try, third_try, next_click = json.loads(process.stdout or process.stderr)
     assert first_try == second_try == third_try != next_click
