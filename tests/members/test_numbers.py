@@ -131,6 +131,27 @@ def test_order_gets_no_number_that_ignores_above(replica):
     assert stored_numbers(shop) == [1, 41999, 42000]
 
 
+@pytest.mark.parametrize("status", [404, 409])
+@pytest.mark.parametrize(
+    ("heading", "table", "path"),
+    [("No gaps", "orders", "orders"), ("A series for each year", "invoices", "invoices-2026")],
+    ids=["orders", "invoices"],
+)
+def test_key_is_kept_after_error_of_proxy(heading, table, path, status, monkeypatch):
+    monkeypatch.setattr("uuid.uuid4", iter(["first key", "second key"]).__next__)
+    answers = {f"POST /increment/{path}?above=0": [Answer(b"<h1>Error</h1>", status), Answer(b"1\n")]}
+    with FakeHttpServer(answers) as proxy, pytest.raises(HTTPError, match=str(status)):
+        run_example(heading, proxy.url)
+    with closing(sqlite3.connect("shop.db")) as database:
+        assert database.execute(f"SELECT key, number FROM {table}").fetchall() == [("first key", None)]
+
+
+def test_error_of_proxy_is_not_sold_out():
+    answers = {"GET /fetch/returned": Answer(b'{"value": 0}'), "POST /increment/tickets?limit=500": Answer(b"", 412)}
+    with FakeHttpServer(answers) as proxy, pytest.raises(HTTPError, match="412"):
+        run_example("Sell 500 tickets", proxy.url)
+
+
 def test_tickets_are_sold_up_to_the_limit(replica):
     with closing(Proxy(Endpoint("127.0.0.1", urlsplit(replica).port))) as proxy:
         shop = run_example("Sell 500 tickets", f"http://127.0.0.1:{proxy.endpoint.port}")
