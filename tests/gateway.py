@@ -45,7 +45,6 @@ def running_gateway(scheme: str, backend_url: str) -> Iterator[str]:
         identity, port = Identities(Path(folder)).make("root"), unused_port()
         for name in _CA_VARIABLES:
             patch.setenv(name, str(identity.authorities))
-        patch.setattr("urllib.request._opener", None)  # from Python 3.12 on, the cached opener keeps its first CAs
         tls = "enable" if scheme == "https" else "disable"
         config = Path(folder) / "lighttpd.conf"
         config.write_text(
@@ -53,7 +52,7 @@ def running_gateway(scheme: str, backend_url: str) -> Iterator[str]:
                 folder=folder, port=port, backend_port=urlsplit(backend_url).port, tls=tls, identity=identity
             )
         )
-        with subprocess.Popen([_LIGHTTPD, "-D", "-f", config]) as process:
+        with subprocess.Popen(["setpriv", "--pdeathsig=KILL", _LIGHTTPD, "-D", "-f", config]) as process:
             try:
                 wait_until(lambda: _is_listening(port))
                 yield f"{scheme}://127.0.0.1:{port}"

@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -13,11 +14,16 @@ import pytest
 from ops.welcome import CURL_WITH_TOKEN
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.docs.pages import PAGES, ROOT, code_lines
+from tests.gateway import SCHEMES, running_gateway
+from tests.ports import unused_port
 
 PATH = "POST /increment"
 COUNTED = 17
 TOKEN = "a-token_17"
 TIMEOUT = 120.0  # seconds, including the time to install packages
+
+VALUE = {"python": Answer(json.dumps({"value": COUNTED}).encode()), "bash": Answer(b"%d\n" % COUNTED)}
+NO_WAITING = {"python": "import time; time.sleep = lambda _: None", "bash": "sleep() { :; }"}
 
 
 @pytest.fixture
@@ -48,6 +54,59 @@ def client(language):
     return block
 
 
+def counter_error(status, message="", outcome="not_counted"):
+    """Return an error as the counter sends it. A proxy's error has no `outcome`."""
+    return Answer(json.dumps({"message": message, "outcome": outcome}).encode(), status)
+
+
+@pytest.fixture
+def keys(monkeypatch):
+    """Return a list that collects each request's Idempotency-Key."""
+    keys = []
+    monkeypatch.setattr(
+        BaseHTTPRequestHandler, "log_request", lambda handler, *_: keys.append(handler.headers["Idempotency-Key"])
+    )
+    return keys
+
+
+def run_client(language, *arguments):
+    """Call a client's `increment` without the pauses between retries, and return the completed process."""
+    if language == "python":
+        interpreter, call = sys.executable, f"print(increment(*{arguments}))"
+    elif shutil.which("curl") and shutil.which("uuidgen"):
+        interpreter, call = "bash", shlex.join(["increment", *arguments])
+    else:
+        pytest.skip("install curl and uuidgen, or run `make promtool` as root")
+    script = "\n".join([NO_WAITING[language], client(language), call])
+    return subprocess.run([interpreter, "-c", script], capture_output=True, text=True, timeout=TIMEOUT, check=False)
+
+
+@pytest.mark.parametrize("scheme", SCHEMES)
+@pytest.mark.parametrize("language", ["python", "bash"])
+@pytest.mark.parametrize(
+    "errors",
+    [
+        [counter_error(503, outcome="unknown"), counter_error(500, outcome="unknown"), counter_error(429)],
+        [Answer(b"", 504), Answer(b"404 page not found", 404), Answer(b'{"message": "Forbidden"}', 403)],
+    ],
+    ids=["temporary errors", "errors of a proxy"],
+)
+def test_client_behind_gateway_retries_with_same_key(server, keys, scheme, language, errors):
+    server.answers[PATH] = [*errors, VALUE[language]]
+    with running_gateway(scheme, server.url) as url:
+        completed = run_client(language, f"{url}/increment")
+    assert completed.stdout == f"{COUNTED}\n", completed.stderr
+    assert keys == [keys[0]] * 4
+
+
+@pytest.mark.parametrize("language", ["python", "bash"])
+def test_client_sends_key_of_its_caller(server, keys, language):
+    server.answers[PATH] = VALUE[language]
+    for arguments in ([], [], ["shop:17"]):
+        run_client(language, f"{server.url}/increment", *arguments)
+    assert (len(set(keys)), keys[-1]) == (3, "shop:17")
+
+
 @pytest.fixture
 def run_bash_client(server, tmp_path):
     """Return a function that runs the bash client as a user whose ~/.curlrc sets `--fail`."""
@@ -72,7 +131,7 @@ def test_bash_client_retries_until_it_has_a_value(server, run_bash_client):
 
 
 def test_bash_client_stops_at_a_400_despite_curlrc(server, run_bash_client):
-    server.answers[PATH] = Answer(b"`by` is 'x'", 400)
+    server.answers[PATH] = counter_error(400, "`by` is 'x'")
     completed = run_bash_client()
     assert (completed.returncode, completed.stdout, server.requests) == (1, "", [PATH])
     assert "`by` is 'x'" in completed.stderr
@@ -112,7 +171,7 @@ def test_no_command_has_token_as_argument():
 
 def test_bash_client_keeps_token_out_of_arguments(run_bash_client, install):
     call = r"-q -sS -m 5 -w %\{http_code\} -X POST -d  -H Accept: text/plain -H Idempotency-Key: \S+ -H @- http://\S+"
-    curl = install("curl", 'echo "$* 401"', accepts=[call])
+    curl = install("curl", """echo "$*" '"outcome"' 401""", accepts=[call])
     arguments = run_bash_client(COUNTER_TOKEN=TOKEN, PATH=f"{curl.parent}:/usr/bin:/bin").stderr
     assert "Idempotency-Key" in arguments
     assert TOKEN not in arguments
@@ -143,20 +202,28 @@ FORMER_PYTHON = [*RUN, "--with=requests", "--with=urllib3<2", "python"]
         pytest.param(FORMER_PYTHON, id="urllib3 1.26", marks=pytest.mark.long),
     ],
 )
-def test_python_client_retries_until_it_has_a_value(server, python, monkeypatch):
-    monkeypatch.delenv("PYTHONWARNDEFAULTENCODING", raising=False)  # `make unit` sets it, and pip would print a warning
-    server.answers[PATH] = [*[Answer(b"", 503)] * 4, Answer(json.dumps({"value": COUNTED}).encode())]
+def test_python_client_retries_until_it_has_a_value(server, python):
+    server.answers[PATH] = [Answer(b"", 503), VALUE["python"]]
     script = f"{client('python')}\nprint(increment('{server.url}/increment'))"
     completed = subprocess.run(
         [*python, "-c", script], cwd=ROOT, capture_output=True, text=True, timeout=TIMEOUT, check=False
     )
-    assert (completed.stdout, completed.stderr[-500:]) == (f"{COUNTED}\n", "")
-    assert server.requests == [PATH] * 5
+    assert completed.stdout == f"{COUNTED}\n", completed.stderr[-500:]
+    assert "retrying: 503" in completed.stderr
+    assert server.requests == [PATH] * 2
 
 
 def test_python_client_outlasts_ten_minutes_of_errors(server):
-    """urllib3 makes a recursive call for each retry, so too many retries would fail, too."""
-    server.answers[PATH] = [*[Answer(b"", 503)] * 600, Answer(json.dumps({"value": COUNTED}).encode())]
-    no_waiting = "import time; time.sleep = lambda _: None"
-    script = f"{no_waiting}\n{client('python')}\nassert increment('{server.url}/increment') == {COUNTED}"
-    subprocess.run([sys.executable, "-c", script], timeout=TIMEOUT, check=True)
+    server.answers[PATH] = [*[Answer(b"", 503)] * 600, VALUE["python"]]
+    assert run_client("python", f"{server.url}/increment").stdout == f"{COUNTED}\n"
+
+
+def test_python_client_raises_the_last_error():
+    completed = run_client("python", f"http://127.0.0.1:{unused_port()}/increment")
+    assert (completed.returncode, completed.stderr.count("retrying: ")) == (1, 600)
+    assert completed.stderr.splitlines()[-1].startswith("requests.exceptions.ConnectionError")
+
+
+def test_python_client_does_not_retry_invalid_url():
+    completed = run_client("python", "127.0.0.1/increment")
+    assert (completed.returncode, "retrying" in completed.stderr) == (1, False)
