@@ -1,7 +1,8 @@
 # Rules for Prometheus. docs/alerts.md has a section for each alert: what it means, and what to do.
 #
-# The rules apply to each namespace separately. They need the labels `namespace` and `pod` on all metrics, and the pods'
-# own labels `app.kubernetes.io/name` and `app.kubernetes.io/part-of`, which distinguish our etcd from others.
+# The rules apply to each cluster and namespace separately. They need the labels `namespace` and `pod` on all metrics,
+# and the pods' own labels `app.kubernetes.io/name` and `app.kubernetes.io/part-of`, which distinguish our etcd from
+# others. The label `cluster` is needed only if the metrics come from several clusters.
 #
 # critical: nothing is counted, or the next failure may stop the counting. Page the on-call engineer.
 # warning: a problem lasts longer than the system takes to heal itself. Investigate it the same day.
@@ -11,24 +12,25 @@ groups:
     rules:
       - record: namespace:increments_failed:ratio_rate5m
         expr: |-
-          sum by (namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[5m]))
-          / sum by (namespace) (rate(counter_increments_total[5m]))
+          sum by (cluster, namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[5m]))
+          / sum by (cluster, namespace) (rate(counter_increments_total[5m]))
       - record: namespace:increments_failed:ratio_rate30m
         expr: |-
-          sum by (namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[30m]))
-          / sum by (namespace) (rate(counter_increments_total[30m]))
+          sum by (cluster, namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[30m]))
+          / sum by (cluster, namespace) (rate(counter_increments_total[30m]))
       - record: namespace:increments_failed:ratio_rate1h
         expr: |-
-          sum by (namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[1h]))
-          / sum by (namespace) (rate(counter_increments_total[1h]))
+          sum by (cluster, namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[1h]))
+          / sum by (cluster, namespace) (rate(counter_increments_total[1h]))
       - record: namespace:increments_failed:ratio_rate6h
         expr: |-
-          sum by (namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[6h]))
-          / sum by (namespace) (rate(counter_increments_total[6h]))
+          sum by (cluster, namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[6h]))
+          / sum by (cluster, namespace) (rate(counter_increments_total[6h]))
       - record: namespace:increments_slow:ratio_rate5m
         expr: |-
-          1 - sum by (namespace) (rate(counter_http_request_duration_seconds_bucket{route="/increment", le="0.25"}[5m]))
-          / sum by (namespace) (rate(counter_http_request_duration_seconds_count{route="/increment"}[5m]))
+          1 - sum by (cluster, namespace)
+          (rate(counter_http_request_duration_seconds_bucket{route="/increment", le="0.25"}[5m]))
+          / sum by (cluster, namespace) (rate(counter_http_request_duration_seconds_count{route="/increment"}[5m]))
 
       # The next two alerts use burn rates of 14.4 and 6, which exhaust a 30-day error budget in two and five days:
       # https://sre.google/workbook/alerting-on-slos/
@@ -38,7 +40,8 @@ groups:
         expr: >-
           namespace:increments_failed:ratio_rate5m > 14.4 * 0.001
           and namespace:increments_failed:ratio_rate1h > 14.4 * 0.001
-          and sum by (namespace) (increase(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[1h])) > 9
+          and sum by (cluster, namespace)
+          (increase(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[1h])) > 9
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -48,7 +51,8 @@ groups:
         expr: >-
           namespace:increments_failed:ratio_rate30m > 6 * 0.001
           and namespace:increments_failed:ratio_rate6h > 6 * 0.001
-          and sum by (namespace) (increase(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[6h])) > 9
+          and sum by (cluster, namespace)
+          (increase(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[6h])) > 9
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -58,8 +62,9 @@ groups:
         expr: |-
           namespace:increments_slow:ratio_rate5m > 0.01
           and
-          sum by (namespace) (increase(counter_http_request_duration_seconds_count{route="/increment"}[1h]))
-          - sum by (namespace) (increase(counter_http_request_duration_seconds_bucket{route="/increment", le="0.25"}[1h]))
+          sum by (cluster, namespace) (increase(counter_http_request_duration_seconds_count{route="/increment"}[1h]))
+          - sum by (cluster, namespace)
+          (increase(counter_http_request_duration_seconds_bucket{route="/increment", le="0.25"}[1h]))
           > 9
         for: 10m
         labels: {severity: warning}
@@ -69,17 +74,17 @@ groups:
       # A buggy client can use up the capacity in ten minutes, so the alert also predicts usage 20 minutes ahead.
       - alert: RoomFillsUp
         expr: |-
-          max by (namespace) (counter_room_used_ratio) > 0.8
+          max by (cluster, namespace) (counter_room_used_ratio) > 0.8
           or
-          max by (namespace) (counter_room_used_ratio) > 0.25
-          and min by (namespace) (predict_linear(counter_room_used_ratio[5m], 20 * 60)) > 1
+          max by (cluster, namespace) (counter_room_used_ratio) > 0.25
+          and min by (cluster, namespace) (predict_linear(counter_room_used_ratio[5m], 20 * 60)) > 1
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: The capacity for idempotency keys and counters in {{ $labels.namespace }} will soon be used up.
           runbook: docs/alerts.md#roomfillsup
       - alert: KeysRefused
-        expr: sum by (namespace) (rate(counter_increments_total{outcome="no_room"}[5m])) > 0
+        expr: sum by (cluster, namespace) (rate(counter_increments_total{outcome="no_room"}[5m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -88,7 +93,7 @@ groups:
           runbook: docs/alerts.md#keysrefused
       # This needs its own alert, because one invalid counter among many would barely affect the overall error rate.
       - alert: TotalInvalid
-        expr: sum by (namespace) (rate(counter_increments_total{outcome="spoilt"}[5m])) > 0
+        expr: sum by (cluster, namespace) (rate(counter_increments_total{outcome="spoilt"}[5m])) > 0
         labels: {severity: critical}
         annotations:
           summary: A counter in {{ $labels.namespace }} can't be incremented, because its total in etcd is not a number.
@@ -96,8 +101,15 @@ groups:
 
   - name: ha-counter pods
     rules:
+      # One cluster's targets would hide that another has none. So the alert also looks for clusters that had targets
+      # within the last day.
       - alert: NothingWatched
-        expr: absent(up{app_kubernetes_io_part_of="ha-counter"})
+        expr: |-
+          group by (cluster) (last_over_time(up{app_kubernetes_io_part_of="ha-counter", cluster!=""}[1d]))
+          unless
+          group by (cluster) (up{app_kubernetes_io_part_of="ha-counter"})
+          or on ()
+          absent(up{app_kubernetes_io_part_of="ha-counter"})
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -107,11 +119,12 @@ groups:
       # within the last day. A namespace without any targets was taken down.
       - alert: WorkloadSilent
         expr: |-
-          group by (namespace, app_kubernetes_io_name) (last_over_time(up{app_kubernetes_io_part_of="ha-counter"}[1d]))
+          group by (cluster, namespace, app_kubernetes_io_name)
+          (last_over_time(up{app_kubernetes_io_part_of="ha-counter"}[1d]))
           unless
-          group by (namespace, app_kubernetes_io_name) (up{app_kubernetes_io_part_of="ha-counter"} == 1)
-          and on (namespace)
-          group by (namespace) (up{app_kubernetes_io_part_of="ha-counter"})
+          group by (cluster, namespace, app_kubernetes_io_name) (up{app_kubernetes_io_part_of="ha-counter"} == 1)
+          and on (cluster, namespace)
+          group by (cluster, namespace) (up{app_kubernetes_io_part_of="ha-counter"})
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -139,9 +152,9 @@ groups:
       # also counts the replicas' etcd calls that failed because of a member's certificate.
       - alert: CertificateRefused
         expr: |-
-          min by (namespace) (ha_counter_certificate_expiry_timestamp_seconds) == 0
+          min by (cluster, namespace) (ha_counter_certificate_expiry_timestamp_seconds) == 0
           or
-          sum by (namespace) (increase(counter_etcd_failures_total{reason="certificate"}[5m])) > 0
+          sum by (cluster, namespace) (increase(counter_etcd_failures_total{reason="certificate"}[5m])) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -149,7 +162,7 @@ groups:
           runbook: docs/alerts.md#certificaterefused
       - alert: CertificateEnds
         expr: >-
-          min by (namespace) (ha_counter_certificate_expiry_timestamp_seconds > 0) - time() < 90 * 86400
+          min by (cluster, namespace) (ha_counter_certificate_expiry_timestamp_seconds > 0) - time() < 90 * 86400
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -161,9 +174,9 @@ groups:
       # The alert uses metrics of the controller and of the members, because either may be down.
       - alert: EtcdWithoutLeader
         expr: |-
-          max by (namespace) (controller_has_quorum) == 0
+          max by (cluster, namespace) (controller_has_quorum) == 0
           or
-          max by (namespace) (etcd_server_has_leader{app_kubernetes_io_part_of="ha-counter"}) == 0
+          max by (cluster, namespace) (etcd_server_has_leader{app_kubernetes_io_part_of="ha-counter"}) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -171,7 +184,7 @@ groups:
           runbook: docs/alerts.md#etcdwithoutleader
       - alert: EtcdQuorumAtRisk
         expr: |-
-          max by (namespace) (
+          max by (cluster, namespace) (
             controller_members_voting <= floor(controller_members_wanted / 2) + 1
             and controller_members_wanted > 1
             and controller_has_quorum == 1
@@ -184,14 +197,14 @@ groups:
             stops.
           runbook: docs/alerts.md#etcdquorumatrisk
       - alert: EtcdMemberMissing
-        expr: max by (namespace) (controller_members_wanted - controller_members_voting) > 0
+        expr: max by (cluster, namespace) (controller_members_wanted - controller_members_voting) > 0
         for: 3m
         labels: {severity: warning}
         annotations:
           summary: etcd in {{ $labels.namespace }} has too few healthy voting members ({{ $value }} missing).
           runbook: docs/alerts.md#etcdmembermissing
       - alert: EtcdAlarmStands
-        expr: max by (namespace, alarm) (controller_etcd_alarms) > 0
+        expr: max by (cluster, namespace, alarm) (controller_etcd_alarms) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -199,7 +212,7 @@ groups:
           runbook: docs/alerts.md#etcdalarmstands
       - alert: EtcdDatabaseNearlyFull
         expr: >-
-          max by (namespace, member)
+          max by (cluster, namespace, member)
           (controller_etcd_database_in_use_bytes / controller_etcd_database_quota_bytes) > 0.7
         for: 5m
         labels: {severity: warning}
@@ -207,7 +220,7 @@ groups:
           summary: The database of {{ $labels.member }} in {{ $labels.namespace }} is nearly full.
           runbook: docs/alerts.md#etcddatabasenearlyfull
       - alert: ControllerWaits
-        expr: max by (namespace) (controller_all_well) == 0
+        expr: max by (cluster, namespace) (controller_all_well) == 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -215,7 +228,7 @@ groups:
             etcd in {{ $labels.namespace }} has not recovered by itself. The controller's log says what it waits for.
           runbook: docs/alerts.md#controllerwaits
       - alert: ControllerDecidesNothing
-        expr: sum by (namespace) (rate(controller_decisions_total[5m])) == 0
+        expr: sum by (cluster, namespace) (rate(controller_decisions_total[5m])) == 0
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -224,7 +237,7 @@ groups:
 
       # A pod that has just started reports epoch 0, so the recording rule filters out that value.
       - record: namespace:epoch:max
-        expr: max by (namespace) (controller_epoch > 0)
+        expr: max by (cluster, namespace) (controller_epoch > 0)
       - alert: CountRestored
         expr: namespace:epoch:max > min_over_time(namespace:epoch:max[1h])
         labels: {severity: warning}
@@ -233,7 +246,7 @@ groups:
           runbook: docs/alerts.md#countrestored
 
       - record: namespace:count_epoch:max
-        expr: max by (namespace) (counter_epoch > 0)
+        expr: max by (cluster, namespace) (counter_epoch > 0)
       - alert: ValuesMayRepeat
         expr: namespace:count_epoch:max > min_over_time(namespace:count_epoch:max[1h])
         labels: {severity: warning}
@@ -246,9 +259,9 @@ groups:
       # The snapshot age is NaN while there is no snapshot, and the journal lag is NaN at startup. `x != x` detects NaN.
       - alert: SnapshotTooOld
         expr: |-
-          max by (namespace) (backup_snapshot_age_seconds > 3 * backup_snapshot_interval_seconds)
+          max by (cluster, namespace) (backup_snapshot_age_seconds > 3 * backup_snapshot_interval_seconds)
           or
-          max by (namespace) (backup_snapshot_age_seconds != backup_snapshot_age_seconds)
+          max by (cluster, namespace) (backup_snapshot_age_seconds != backup_snapshot_age_seconds)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -256,9 +269,9 @@ groups:
           runbook: docs/alerts.md#snapshottooold
       - alert: BackupLogLags
         expr: |-
-          max by (namespace) (backup_log_lag_seconds > 5)
+          max by (cluster, namespace) (backup_log_lag_seconds > 5)
           or
-          max by (namespace) (backup_log_lag_seconds != backup_log_lag_seconds)
+          max by (cluster, namespace) (backup_log_lag_seconds != backup_log_lag_seconds)
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -268,7 +281,7 @@ groups:
           description: *lost_node
           runbook: docs/alerts.md#backuploglags
       - alert: BackupChainBroken
-        expr: sum by (namespace) (increase(backup_proofs_total{outcome="failed"}[15m])) > 0
+        expr: sum by (cluster, namespace) (increase(backup_proofs_total{outcome="failed"}[15m])) > 0
         labels: {severity: warning}
         annotations:
           summary: A snapshot in {{ $labels.namespace }} is damaged.
@@ -276,8 +289,8 @@ groups:
       # The backup service deletes snapshots to keep the volume below 75%, so the usage alone would hide the problem.
       - alert: BackupVolumeNearlyFull
         expr: |-
-          max by (namespace) (1 - backup_volume_free_bytes / backup_volume_size_bytes) > 0.75
-          or sum by (namespace) (increase(backup_early_deletions_total[2h])) > 0
+          max by (cluster, namespace) (1 - backup_volume_free_bytes / backup_volume_size_bytes) > 0.75
+          or sum by (cluster, namespace) (increase(backup_early_deletions_total[2h])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -287,8 +300,8 @@ groups:
       # "none".
       - alert: OffsiteCopyTooOld
         expr: |-
-          max by (namespace, reason) (
-            (backup_offsite_age_seconds > 60) * on (namespace, pod) group_left (reason) backup_offsite_problem
+          max by (cluster, namespace, reason) (
+            (backup_offsite_age_seconds > 60) * on (cluster, namespace, pod) group_left (reason) backup_offsite_problem
           )
         labels: {severity: warning}
         annotations:
@@ -300,8 +313,8 @@ groups:
       # snapshots are not, and a rehearsal reports no age.
       - alert: OffsiteProblemLasts
         expr: |-
-          max by (namespace, reason) (
-            backup_offsite_problem{reason!="none"} unless on (namespace, pod) backup_offsite_age_seconds > 60
+          max by (cluster, namespace, reason) (
+            backup_offsite_problem{reason!="none"} unless on (cluster, namespace, pod) backup_offsite_age_seconds > 60
           )
         for: 5m
         labels: {severity: warning}

@@ -3,6 +3,7 @@
 alerts.yaml defines when each alert fires.
 """
 
+import json
 import re
 from pathlib import Path
 
@@ -20,6 +21,7 @@ from tests.monitoring.files import DASHBOARD, needs_promtool
 from tests.monitoring.promtool import RULES, promtool_errors
 
 ALERT_TESTS = Path(__file__).parent / "alerts.yaml"
+HEALTHY_SERIES = Path(__file__).parent / "healthy.yaml"
 
 
 def rules():
@@ -37,6 +39,39 @@ def test_prometheus_accepts_rules():
 @needs_promtool
 def test_alerts_fire_exactly_when_expected():
     assert promtool_errors("test", "rules", str(ALERT_TESTS)) == ""
+
+
+def in_cluster(cluster, entries, field):
+    """Return copies of promtool's series or samples, with the label `cluster` added to `field`."""
+    return [entry | {field: entry[field].replace("{", f'{{cluster="{cluster}", ', 1)} for entry in entries]
+
+
+@needs_promtool
+def test_healthy_second_cluster_changes_no_alert(tmp_path):
+    staging = in_cluster("staging", yaml.safe_load(HEALTHY_SERIES.read_text()), "series")
+    suite = yaml.safe_load(ALERT_TESTS.read_text()) | {"rule_files": [str(RULES)]}
+    for test in suite["tests"]:
+        test["input_series"] = in_cluster("production", test["input_series"], "series") + staging
+        for check in test["promql_expr_test"]:
+            check["expr"] = check["expr"].replace("by (alertname)", "by (cluster, alertname)")
+            check["exp_samples"] = in_cluster("production", check["exp_samples"], "labels")
+        for check in test.get("alert_rule_test", []):
+            for alert in check["exp_alerts"]:
+                alert["exp_labels"]["cluster"] = "production"
+    (tmp_path / "alerts.json").write_text(json.dumps(suite))
+
+    assert promtool_errors("test", "rules", str(tmp_path / "alerts.json")) == ""
+
+
+def test_second_cluster_has_all_metrics_of_rules():
+    pattern = r"\b(?:counter|controller|backup|ha_counter|etcd|process)_\w+"
+    assert set(re.findall(pattern, RULES.read_text())) == set(re.findall(pattern, HEALTHY_SERIES.read_text()))
+
+
+def test_rules_group_and_match_by_cluster():
+    """A healthy cluster does not reveal every omission, for example in a match that only two failures would confuse."""
+    label_lists = re.findall(r"\b(?:by|on) \(([^)]+)\)", " ".join(rule["expr"] for rule in rules()))
+    assert {labels.split(", ")[0] for labels in label_lists} == {"cluster"}
 
 
 def test_rules_and_dashboard_use_existing_metrics():

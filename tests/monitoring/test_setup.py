@@ -3,6 +3,7 @@
 import json
 import re
 import subprocess
+from string import Template
 
 import pytest
 import yaml
@@ -96,18 +97,21 @@ def target(tmp_path_factory):
     return kept
 
 
-def grafana_query(query):
+def grafana_query(query, cluster):
     """Return the expression that Grafana sends for a panel's query, with the shortest range that it ever uses.
 
     `$__rate_interval` is at least four times the query's "Min step", or else the data source's scrape interval:
     `calculateRateInterval` in Grafana's pkg/promlib/models/query.go.
     """
     step = seconds(query["interval"]) if "interval" in query else GRAFANA_SCRAPE_INTERVAL
-    return query["expr"].replace("$__rate_interval", f"{4 * step}s").replace("$namespace", "ha-counter")
+    return Template(query["expr"]).substitute(__rate_interval=f"{4 * step}s", cluster=cluster, namespace="ha-counter")
 
 
-def empty_queries(target, scrape_interval, folder):
-    """Return promtool's complaints about queries that have no data. `scrape_interval` is in seconds."""
+def empty_queries(target, scrape_interval, folder, cluster=""):
+    """Return promtool's complaints about queries that have no data. `scrape_interval` is in seconds.
+
+    `cluster` is the value of the dashboard's variable. Grafana leaves it empty if no metric has that label.
+    """
     target_labels = [f'{name}="{value}"' for name, value in target.items() if not name.startswith("__")]
     scrapes = max(QUERY_TIMES) // scrape_interval
     values = {metric: f"{value}x{scrapes}" for metric, value in GAUGES.items()}
@@ -119,7 +123,7 @@ def empty_queries(target, scrape_interval, folder):
     queries = [query for panel in json.loads(DASHBOARD.read_text())["panels"] for query in panel.get("targets", [])]
     # The comparison drops NaN, which Grafana does not draw.
     checks = [
-        {"expr": f"absent(({grafana_query(query)}) >= 0)", "eval_time": f"{time}s", "exp_samples": []}
+        {"expr": f"absent(({grafana_query(query, cluster)}) >= 0)", "eval_time": f"{time}s", "exp_samples": []}
         for query in queries
         for time in QUERY_TIMES
     ]
@@ -139,6 +143,21 @@ def test_panels_have_data_with_documented_configuration(target, tmp_path):
 @pytest.mark.parametrize("chart", CHART_SCRAPE_INTERVALS)
 def test_panels_have_data_with_chart_intervals(chart, target, tmp_path):
     assert empty_queries(target, CHART_SCRAPE_INTERVALS[chart], tmp_path) == ""
+
+
+@needs_promtool
+def test_panels_have_data_of_selected_cluster(target, tmp_path):
+    assert empty_queries(target | {"cluster": "production"}, 60, tmp_path, "production") == ""
+
+
+def test_panels_ignore_other_clusters():
+    dashboard = json.loads(DASHBOARD.read_text())
+    queries = [query["expr"] for panel in dashboard["panels"] for query in panel.get("targets", [])]
+    variables = {variable["name"]: variable["query"] for variable in dashboard["templating"]["list"]}
+    selectors = re.findall(r"\{([^,}]*)", " ".join([*queries, variables["namespace"]]))
+
+    assert set(selectors) == {'cluster="$cluster"'}
+    assert variables["cluster"] == "label_values(counter_epoch, cluster)"
 
 
 def test_ranges_of_rules_span_four_scrapes():
