@@ -1,7 +1,8 @@
 """Mutual TLS, in which both ends of a connection present a certificate and verify the peer's certificate.
 
 Kubernetes mounts the files in one folder: `tls.crt` is the certificate, `tls.key` is its private key, and `ca.crt`
-holds the trusted CAs. A certificate's common name is the role that it was issued for.
+holds the trusted CAs. Intermediate CAs may follow the certificate in `tls.crt`. A certificate's common name is the role
+that it was issued for.
 
 This module uses only the standard library, because the etcd members also import it.
 """
@@ -79,38 +80,37 @@ class Identity:
         return context
 
     def expires_at(self) -> float:
-        """Return the expiry time of the certificate or of its CA, whichever is earlier, as a Unix timestamp.
+        """Return the earliest expiry time in the certificate's chain, as a Unix timestamp.
 
         Raises CertificateError if peers would reject the certificate now. To find out, this process performs a TLS
         handshake with itself.
         """
-        context = self.own_server_context
         try:
-            certificate = _handshake(context, self.server_context)
+            return _chain_expiry_time(_handshake(self.own_server_context, self.server_context))
         except ssl.SSLError as error:
             raise CertificateError(tls_error_text(error)) from error
-        [authority] = [each for each in context.get_ca_certs() if each["subject"] == certificate["issuer"]]
-        return min(_expiry_time(certificate), _expiry_time(authority))
 
     def authorities_expire_at(self) -> float:
         """Return the earliest expiry time among the trusted CAs, as a Unix timestamp."""
         return min(map(_expiry_time, self.client_context.get_ca_certs()))
 
     def server_expires_at(self, host: str, port: int, timeout: float) -> float:
-        """Return the expiry time of a server's certificate, as a Unix timestamp.
+        """Return the earliest expiry time in a server's certificate chain, as a Unix timestamp.
 
         Raises CertificateError if the certificate is rejected, and OSError if the server does not respond.
         """
         with socket.create_connection((host, port), timeout) as plain:
             try:
                 with self.client_context.wrap_socket(plain, server_hostname=host) as connection:
-                    return _expiry_time(connection.getpeercert() or {})
+                    return _chain_expiry_time(connection)
             except ssl.SSLCertVerificationError as error:
                 raise CertificateError(tls_error_text(error)) from error
 
     def _context(self, purpose: ssl.Purpose) -> ssl.SSLContext:
         context = ssl.create_default_context(purpose, cafile=str(self.authorities))
         context.minimum_version = ssl.TLSVersion.TLSv1_3
+        # Trust an intermediate CA in `ca.crt` without its root, as etcd does, and as Python 3.13 does by default.
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         context.load_cert_chain(self.certificate, self.key)
         return context
 
@@ -183,15 +183,22 @@ def expiry_or_zero(expires_at: Callable[[], float]) -> float:
         raise
 
 
-def _handshake(client: ssl.SSLContext, server: ssl.SSLContext) -> Mapping[str, Any]:
-    """Do a TLS handshake in memory, and return the certificate that the client sees. Raises ssl.SSLError."""
+def _handshake(client: ssl.SSLContext, server: ssl.SSLContext) -> ssl.SSLObject:
+    """Do a TLS handshake in memory, and return the client's end of the connection. Raises ssl.SSLError."""
     to_client, to_server = ssl.MemoryBIO(), ssl.MemoryBIO()
     sides = client.wrap_bio(to_client, to_server), server.wrap_bio(to_server, to_client, server_side=True)
     for _ in range(_MAX_HANDSHAKE_MESSAGES):
         for side in sides:
             with suppress(ssl.SSLWantReadError):
                 side.do_handshake()
-    return sides[0].getpeercert() or {}
+    return sides[0]
+
+
+def _chain_expiry_time(connection: ssl.SSLSocket | ssl.SSLObject) -> float:
+    """Return the earliest expiry time of the peer's certificate and of the CAs that verified it."""
+    # The public `get_verified_chain` of Python 3.13 returns only DER, which the standard library can't parse.
+    chain = connection._sslobj.get_verified_chain()  # type: ignore[union-attr]
+    return min(_expiry_time(certificate.get_info()) for certificate in chain)
 
 
 def _expiry_time(certificate: Mapping[str, Any]) -> float:

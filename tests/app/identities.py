@@ -2,7 +2,7 @@
 
 import ssl
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from enum import Enum, auto
@@ -56,18 +56,22 @@ class Flaw(Enum):
 
 
 class Identities:
-    """Creates identities in subfolders of `folder`. Their certificates are valid for two days."""
+    """Creates identities in subfolders of `folder`. Their certificates are valid for two days.
 
-    def __init__(self, folder: Path, authority_days: int = 3) -> None:
+    With `intermediate_days`, an intermediate CA signs them. `tls.crt` then has that CA too, and `ca.crt` has the root.
+    """
+
+    def __init__(self, folder: Path, authority_days: int = 3, intermediate_days: int = 0) -> None:
         self._folder = folder
         self._certificates = CertificateStore(folder / "made.json")
         self._authority = self._make_authority("authority", authority_days)
         self._unknown_authority = self._make_authority("another authority", authority_days)
+        self._intermediate = self._make_intermediate(intermediate_days) if intermediate_days else None
 
     def make(self, role: str, flaw: Flaw | None = None) -> Identity:
         """Create an identity. With `KEY_MISMATCH`, its files can't even be loaded."""
         authorities = self._authority["certPem"]
-        authority = self._unknown_authority if flaw is Flaw.UNKNOWN_AUTHORITY else self._authority
+        authority = self._unknown_authority if flaw is Flaw.UNKNOWN_AUTHORITY else self._intermediate or self._authority
         key = self._make_key()
         request = self._make(
             "certRequest:CertRequest",
@@ -86,7 +90,7 @@ class Identities:
         if flaw is Flaw.EXPIRED:
             certificate = _sign_again(certificate, authority, -2 * _DAY, -_DAY)
         elif flaw is Flaw.EXPIRED_AUTHORITY:
-            authorities = _sign_again(authorities, authority, -2 * _DAY, -_DAY)
+            authorities = _sign_again(authorities, self._authority, -2 * _DAY, -_DAY)
         elif flaw is Flaw.KEY_MISMATCH:
             key = self._make_key()
         elif flaw is Flaw.WITHOUT_KEY_IDENTIFIERS:
@@ -94,7 +98,7 @@ class Identities:
             certificate = _sign_again(certificate, authority, -_DAY, _DAY, removed_extensions)
             authorities = _sign_again(authorities, authority, -_DAY, _DAY, removed_extensions)
         identity = Identity(Path(tempfile.mkdtemp(prefix=f"{role}-", dir=self._folder)))
-        identity.certificate.write_text(certificate)
+        identity.certificate.write_text(certificate + (authority["certPem"] if self._intermediate else ""))
         identity.key.write_text(key["privateKeyPemPkcs8"])
         identity.authorities.write_text(authorities)
         return identity
@@ -113,6 +117,14 @@ class Identities:
         )
         return key | certificate
 
+    def _make_intermediate(self, days: int) -> dict[str, str]:
+        intermediate = self._make_authority("intermediate", days)
+        root = x509.load_pem_x509_certificate(self._authority["certPem"].encode())
+        root_id = root.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
+        added = [x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(root_id)]
+        certificate = _sign_again(intermediate["certPem"], self._authority, timedelta(), days * _DAY, added=added)
+        return intermediate | {"certPem": certificate}
+
     def _make_key(self) -> dict[str, str]:
         return self._make("privateKey:PrivateKey", {"algorithm": "ECDSA", "ecdsaCurve": "P256"})
 
@@ -125,13 +137,14 @@ def _sign_again(
     authority: Mapping[str, str],
     start: timedelta,
     end: timedelta,
-    removed_extensions: tuple[type, ...] = (),
+    removed: tuple[type, ...] = (),
+    added: Iterable[x509.ExtensionType] = (),
 ) -> str:
-    """Return the same certificate, but without some extensions, and valid from `start` to `end`, relative to now."""
+    """Return the same certificate, but with other extensions, and valid from `start` to `end`, relative to now."""
     original, now = x509.load_pem_x509_certificate(certificate.encode()), datetime.now(UTC)
     builder = (
         x509.CertificateBuilder()
-        .issuer_name(original.issuer)
+        .issuer_name(x509.load_pem_x509_certificate(authority["certPem"].encode()).subject)
         .subject_name(original.subject)
         .public_key(original.public_key())
         .serial_number(original.serial_number)
@@ -139,8 +152,10 @@ def _sign_again(
         .not_valid_after(now + end)
     )
     for extension in original.extensions:
-        if not isinstance(extension.value, removed_extensions):
+        if not isinstance(extension.value, removed):
             builder = builder.add_extension(extension.value, critical=extension.critical)
+    for value in added:
+        builder = builder.add_extension(value, critical=False)
     key = serialization.load_pem_private_key(authority["privateKeyPem"].encode(), password=None)
     assert isinstance(key, ec.EllipticCurvePrivateKey)
     return builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM).decode()

@@ -90,6 +90,20 @@ def start_tls_member(programs, tmp_path):
 
 
 @pytest.fixture
+def start_observed_member(start_tls_member, monkeypatch):
+    """Return a function like `start_tls_member`, whose member the controller treats as etcd-0."""
+
+    def start(identity):
+        member = start_tls_member(identity)
+        monkeypatch.setattr("controller.members.member_name", lambda _: "127.0.0.1")
+        monkeypatch.setattr("controller.members.CLIENT_PORT", member.client_port)
+        monkeypatch.setattr("controller.members.PEER_PORT", member.peer_port)
+        return member
+
+    return start
+
+
+@pytest.fixture
 def garage(tmp_path):
     if not conda_forge.runs_here():
         pytest.skip("run the tests with a bucket on Linux on x86-64")

@@ -6,7 +6,6 @@ from dataclasses import replace
 
 import pytest
 
-from controller import members as members_module
 from controller.members import Members
 from counter.metrics import Metrics
 from counter.replica import Replica
@@ -24,13 +23,9 @@ def identities(tmp_path):
 
 
 @pytest.fixture
-def member(start_tls_member, identities, monkeypatch, flaw):
-    """A member whose certificate has the given flaw, if any. The controller treats it as etcd-0."""
-    member = start_tls_member(identities.make("root", flaw))
-    monkeypatch.setattr(members_module, "member_name", lambda _: "127.0.0.1")
-    monkeypatch.setattr(members_module, "CLIENT_PORT", member.client_port)
-    monkeypatch.setattr(members_module, "PEER_PORT", member.peer_port)
-    return member
+def member(start_observed_member, identities, flaw):
+    """A member whose certificate has the given flaw, if any."""
+    return start_observed_member(identities.make("root", flaw))
 
 
 @pytest.mark.parametrize(

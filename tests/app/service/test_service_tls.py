@@ -5,8 +5,8 @@ from service.tls import CertificateError, check_role, parse_identity
 from tests.app.identities import Flaw, Identities
 
 
-def expiry_of(certificate):
-    return x509.load_pem_x509_certificate(certificate.read_bytes()).not_valid_after_utc.timestamp()
+def expiry_of(file, position=0):
+    return x509.load_pem_x509_certificates(file.read_bytes())[position].not_valid_after_utc.timestamp()
 
 
 def test_identity_expires_with_its_certificate(identities):
@@ -17,6 +17,21 @@ def test_identity_expires_with_its_certificate(identities):
 def test_identity_expires_with_its_ca(tmp_path):
     identity = Identities(tmp_path, authority_days=1).make("counter")
     assert identity.expires_at() == expiry_of(identity.authorities) < expiry_of(identity.certificate)
+
+
+@pytest.mark.parametrize(
+    ("root_days", "intermediate_days", "file", "position"),
+    [(9, 9, "tls.crt", 0), (9, 1, "tls.crt", 1), (1, 9, "ca.crt", 0)],
+)
+def test_identity_expires_with_earliest_of_chain(tmp_path, root_days, intermediate_days, file, position):
+    identity = Identities(tmp_path, root_days, intermediate_days).make("counter")
+    assert identity.expires_at() == expiry_of(identity.folder / file, position)
+
+
+def test_expired_copy_of_ca_is_ignored(identities):
+    identity, outdated = identities.make("counter"), identities.make("counter", Flaw.EXPIRED_AUTHORITY)
+    identity.authorities.write_text(outdated.authorities.read_text() + identity.authorities.read_text())
+    assert identity.expires_at() == expiry_of(identity.certificate)
 
 
 def test_identity_is_parsed_from_its_folder(identities):
