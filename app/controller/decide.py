@@ -61,7 +61,7 @@ def _report_expiry(decision: Decision, facts: Facts) -> Decision:
         return decision
     message = f"certificates have expired, so no new connection reaches {pod_names(facts.expired)}"
     if not facts.expired <= facts.kubernetes.rollout.outdated:
-        message += ". Run `pulumi up`, and restart no pod until then"
+        message += ". Renew them with `pulumi up` or with your own issuer, and restart no pod until then"
     is_well = decision.rule is Rule.ALL_WELL  # the members still look healthy over existing connections
     return replace(
         decision,

@@ -60,7 +60,7 @@ def _expiry_of(identity: Identity) -> float:
         return identity.expires_at()
     except CertificateError as error:
         _log.error(
-            "the certificate in %s would be rejected by peers: %s. Run `pulumi up` to issue a new one",
+            "the certificate in %s would be rejected by peers: %s. Renew it with `pulumi up` or your own issuer",
             identity.folder,
             error,
         )

@@ -4,6 +4,9 @@ Kubernetes mounts the files in one folder: `tls.crt` is the certificate, `tls.ke
 holds the trusted CAs. Intermediate CAs may follow the certificate in `tls.crt`. A certificate's common name is the role
 that it was issued for.
 
+An issuer may renew the files in place. Like etcd, this process presents a renewed certificate on new connections, but
+trusts the CAs that it has read at startup. So it keeps warning about an old CA that the members still depend on.
+
 This module uses only the standard library, because the etcd members also import it.
 """
 
@@ -12,7 +15,7 @@ import ssl
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -54,10 +57,10 @@ class Identity:
     def authorities(self) -> Path:
         return self.folder / "ca.crt"
 
-    @cached_property
+    @property
     def client_context(self) -> ssl.SSLContext:
-        """Return the context for outgoing connections. Raises OSError and ssl.SSLError."""
-        return self._context(ssl.Purpose.SERVER_AUTH)
+        """Return the context for an outgoing connection. Raises OSError and ssl.SSLError."""
+        return self._context(ssl.Purpose.SERVER_AUTH, check_hostname=True)
 
     @property
     def own_server_context(self) -> ssl.SSLContext:
@@ -65,19 +68,12 @@ class Identity:
 
         Raises OSError and ssl.SSLError.
         """
-        context = self._context(ssl.Purpose.SERVER_AUTH)
-        context.check_hostname = False
-        return context
+        return self._context(ssl.Purpose.SERVER_AUTH)
 
-    @cached_property
+    @property
     def server_context(self) -> ssl.SSLContext:
-        """Return the context for incoming connections. Raises OSError and ssl.SSLError."""
-        context = self._context(ssl.Purpose.CLIENT_AUTH)
-        context.verify_mode = ssl.CERT_REQUIRED
-        # Disable session tickets. The server would send them unsolicited, and long-lived connections gain little from
-        # them.
-        context.num_tickets = 0
-        return context
+        """Return the context for an incoming connection. Raises OSError and ssl.SSLError."""
+        return self._context(ssl.Purpose.CLIENT_AUTH)
 
     def expires_at(self) -> float:
         """Return the earliest expiry time in the certificate's chain, as a Unix timestamp.
@@ -87,12 +83,21 @@ class Identity:
         """
         try:
             return _chain_expiry_time(_handshake(self.own_server_context, self.server_context))
-        except ssl.SSLError as error:
+        except OSError as error:
             raise CertificateError(tls_error_text(error)) from error
 
     def authorities_expire_at(self) -> float:
         """Return the earliest expiry time among the trusted CAs, as a Unix timestamp."""
-        return min(map(_expiry_time, self.client_context.get_ca_certs()))
+        context = ssl.create_default_context(cadata=self._trusted_pem)
+        return min(map(_expiry_time, context.get_ca_certs()))
+
+    def needs_restart(self) -> bool:
+        """Return whether `ca.crt` has changed since startup, and a new process would have a valid certificate."""
+        restarted = Identity(self.folder)
+        try:
+            return restarted._trusted_pem != self._trusted_pem and restarted.expires_at() > 0
+        except (OSError, CertificateError):
+            return False
 
     def server_expires_at(self, host: str, port: int, timeout: float) -> float:
         """Return the earliest expiry time in a server's certificate chain, as a Unix timestamp.
@@ -106,13 +111,33 @@ class Identity:
             except ssl.SSLCertVerificationError as error:
                 raise CertificateError(tls_error_text(error)) from error
 
-    def _context(self, purpose: ssl.Purpose) -> ssl.SSLContext:
-        context = ssl.create_default_context(purpose, cafile=str(self.authorities))
-        context.minimum_version = ssl.TLSVersion.TLSv1_3
-        # Trust an intermediate CA in `ca.crt` without its root, as etcd does, and as Python 3.13 does by default.
-        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-        context.load_cert_chain(self.certificate, self.key)
-        return context
+    @cached_property
+    def _trusted_pem(self) -> str:
+        # The line feed makes an empty file an error. Given an empty string, Python would trust the system's CAs.
+        return self.authorities.read_text("ascii", errors="ignore") + "\n"
+
+    def _context(self, purpose: ssl.Purpose, *, check_hostname: bool = False) -> ssl.SSLContext:
+        content = self.certificate.read_bytes() + self.key.read_bytes()
+        return _load_context(self, self._trusted_pem, purpose, content, check_hostname=check_hostname)
+
+
+@lru_cache(maxsize=8)
+def _load_context(
+    identity: Identity, trusted_pem: str, purpose: ssl.Purpose, _content: bytes, *, check_hostname: bool
+) -> ssl.SSLContext:
+    """Return a context with the identity's files. Their `_content` is only a cache key, which a renewal changes."""
+    context = ssl.create_default_context(purpose, cadata=trusted_pem)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    context.verify_mode = ssl.CERT_REQUIRED
+    context.check_hostname = check_hostname
+    # Trust an intermediate CA in `ca.crt` without its root, as etcd does, and as Python 3.13 does by default.
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    context.load_cert_chain(identity.certificate, identity.key)
+    if purpose is ssl.Purpose.CLIENT_AUTH:
+        # Disable session tickets. The server would send them unsolicited, and long-lived connections gain little from
+        # them.
+        context.num_tickets = 0
+    return context
 
 
 def parse_identity(value: str) -> Identity | None:

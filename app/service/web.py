@@ -22,8 +22,8 @@ def send(request: Request, timeout: float, identity: Identity | None = None) -> 
 
     `identity` holds the client certificate to present, or is None without TLS.
     """
-    handler = HTTPSHandler(context=identity.client_context) if identity is not None else HTTPHandler()
     try:
+        handler = HTTPSHandler(context=identity.client_context) if identity is not None else HTTPHandler()
         response: HTTPResponse = build_opener(ProxyHandler({}), handler).open(request, timeout=timeout)
     except HTTPError as error:
         with error:

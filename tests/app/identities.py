@@ -1,5 +1,6 @@
 """TLS certificates for the programs under test, issued in the same way as in a local deployment."""
 
+import shutil
 import ssl
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping
@@ -102,6 +103,10 @@ class Identities:
         identity.key.write_text(key["privateKeyPemPkcs8"])
         identity.authorities.write_text(authorities)
         return identity
+
+    def renew(self, identity: Identity, role: str) -> None:
+        """Replace an identity's files in place, as cert-manager does."""
+        shutil.copytree(self.make(role).folder, identity.folder, dirs_exist_ok=True)
 
     def _make_authority(self, name: str, days: int) -> dict[str, str]:
         key = self._make_key()

@@ -3,11 +3,14 @@
 They run with the local cluster's Kubernetes, and with ALL=1 also with the StatefulSet controller of the newest release.
 """
 
+import re
 import threading
 
 import pytest
 
+from counter.status.problems import of_changed_authorities
 from maintenance.patches import NEWEST_KUBERNETES
+from service.advice import add_flags
 from tests.control_plane.members import number_of
 from tools import go_module
 from tools.errors import safe_print
@@ -100,6 +103,18 @@ def test_quorum_stays_while_all_members_are_replaced(stack, members, first, repl
     replace_pods(stack)
 
     wait_until_replaced(stack, first)
+    assert members.quorums_lost == []
+
+
+def test_command_for_changed_ca_restarts_all_pods(stack, members, first):
+    workloads = ("counter", "etcd-controller", "etcd-backup")
+    before = {pod.uid for workload in workloads for pod in stack.pods(workload)}
+    [command] = re.findall("`(.*?)`", add_flags(" ".join(of_changed_authorities()), {"--namespace": stack.namespace}))
+
+    stack.shell(command)
+
+    wait_until_replaced(stack, first)
+    wait_for("other pods", lambda: before.isdisjoint(pod.uid for each in workloads for pod in stack.pods(each)))
     assert members.quorums_lost == []
 
 

@@ -1,7 +1,8 @@
-"""The controller and `/status` distinguish a real member with an expired certificate from an unreachable member."""
+"""The controller and `/status` recognize a real member whose certificate has expired, and recover after a renewal."""
 
 import json
-from contextlib import closing
+import re
+from contextlib import closing, contextmanager
 from dataclasses import replace
 
 import pytest
@@ -51,10 +52,50 @@ def test_valid_certificate_is_not_taken_for_expired(member, identities):
     ("flaw", "words"), [(Flaw.EXPIRED, "have expired for etcd-0."), (None, "expire soon for this replica, etcd-0.")]
 )
 def test_status_names_expired_and_expiring_certificates(member, identities, words):
-    identity = identities.make("counter")
+    with troubles_of(member, identities.make("counter")) as troubles:
+        wait_until(lambda: words in troubles(), "/status reports it")
+
+
+def test_renewal_in_place_needs_no_restart(start_observed_member, identities):
+    expired = {role: identities.make(role, Flaw.EXPIRED) for role in ("root", "controller", "counter")}
+    member, members = start_observed_member(expired["root"]), Members(expired["controller"])
+    with troubles_of(member, expired["counter"]) as troubles:
+        wait_until(lambda: "have expired for this replica, etcd-0." in troubles(), "/status reports the expiry")
+        wait_until(lambda: members.observe([0]).expired == {0}, "the controller sees the expiry")
+
+        for role, identity in expired.items():
+            identities.renew(identity, role)
+
+        wait_until(lambda: members.observe([0]).cluster_ids, "the controller reaches the peer port")
+        wait_until(lambda: members.observe([0]).statuses, "the controller reaches the client port")
+        wait_until(lambda: not re.search("have expired|is down", troubles()), "the replica reaches the member")
+
+
+def test_renewed_ca_needs_the_restart_that_status_advises(start_observed_member, identities):
+    outdated = {role: identities.make(role, Flaw.EXPIRED_AUTHORITY) for role in ("root", "counter")}
+    member = start_observed_member(outdated["root"])
+    with troubles_of(member, outdated["counter"]) as troubles:
+        wait_until(lambda: "Don't restart any pod" in troubles(), "/status reports the expiry")
+
+        for role, identity in outdated.items():
+            identities.renew(identity, role)
+
+        wait_until(lambda: "`kubectl rollout restart " in troubles(), "/status advises the restart")
+        assert "Don't restart any pod" not in troubles()
+
+    members = Members(identities.make("controller"))
+    wait_until(lambda: members.observe([0]).expired == {0}, "etcd still has the expired CA")
+    member.kill()
+    member.start()
+    wait_until(lambda: members.observe([0]).statuses, "the restarted member answers")
+
+
+@contextmanager
+def troubles_of(member, identity):
+    """Run a replica, and yield a function that returns the problems in its `/status` as one text."""
     settings = replace(
         SETTINGS, identity=identity, etcd_endpoints=[Endpoint(member.host, member.client_port, identity)]
     )
     with closing(EtcdClient(settings.etcd_endpoints)) as etcd, closing(Replica(etcd, settings, Metrics())) as replica:
         reader = StatusReader(replica, settings)
-        wait_until(lambda: words in json.loads(reader.read().result())["troubles"][0], "/status reports it")
+        yield lambda: " ".join(json.loads(reader.read().result())["troubles"])

@@ -128,12 +128,19 @@ class PeerServer(socketserver.ThreadingTCPServer):
         socketserver.BaseServer.__init__(self, (listen_ip, port), _Handler)
         self.socket = listen(port, listen_ip)
         self.server_address = self.socket.getsockname()
-        if identity is not None:  # handshakes run in the handler threads, so they don't block other peers
-            self.socket = identity.server_context.wrap_socket(
-                self.socket, server_side=True, do_handshake_on_connect=False
-            )
+        self._identity = identity
         self.submit_batch = submit_batch
         threading.Thread(target=self.serve_forever, args=(0.1,), name="peers", daemon=True).start()
+
+    def get_request(self) -> tuple[socket.socket, object]:
+        """Accept a connection, with the current certificate. socketserver calls this method, and ignores OSError."""
+        connection, address = self.socket.accept()
+        if self._identity is None:
+            return connection, address
+        with connection:  # the TLS socket takes over the file descriptor
+            # The handshake runs in the handler's thread, so it doesn't block other peers.
+            context = self._identity.server_context
+            return context.wrap_socket(connection, server_side=True, do_handshake_on_connect=False), address
 
     def close(self) -> None:
         """Accept no more connections."""

@@ -54,6 +54,15 @@ def of_room(used_share: float) -> Iterator[str]:
         yield "docs/alerts.md#roomfillsup says how to find the responsible client, and how to free capacity."
 
 
+def of_changed_authorities() -> Iterator[str]:
+    """Report that an issuer has replaced `ca.crt` in place."""
+    yield "The CA certificates in ca.crt have changed, but pods read them only when they start."
+    yield (
+        "When all Secrets have the new ca.crt, run "
+        "`kubectl rollout restart statefulset,deployment --selector=app.kubernetes.io/part-of=ha-counter`."
+    )
+
+
 def of_certificates(ca_expiry: float, expiries: Mapping[str, float], now: float) -> Iterator[str]:
     """Report certificates that have expired or will expire soon.
 
@@ -62,14 +71,15 @@ def of_certificates(ca_expiry: float, expiries: Mapping[str, float], now: float)
     expiring = {owner: expiry for owner, expiry in expiries.items() if expiry < now + _CERTIFICATE_NOTICE}
     if expired := [owner for owner, expiry in expiring.items() if expiry < now]:
         yield f"Certificates have expired for {', '.join(expired)}."
-        yield "Run `pulumi up`. Don't restart any pod until then, because a restarted pod could not reconnect."
+        yield "Renew them with `pulumi up`, or with your own issuer."
+        yield "Don't restart any pod until then, because a restarted pod could not reconnect."
     elif ca_expiry < now + _CERTIFICATE_NOTICE:
         yield f"The CA certificate expires on {_day(ca_expiry)}. Replace the CA before then."
-        yield "Run `pulumi up` three times, as described in docs/security.md#certificates."
+        yield "Run `pulumi up` three times, or use your own issuer, as described in docs/security.md#certificates."
     elif expiring:
         first_day = _day(min(expiring.values()))
         yield f"Certificates expire soon for {', '.join(expiring)}. The first expires on {first_day}."
-        yield "Run `pulumi up` before then."
+        yield "Renew them before then with `pulumi up`, or with your own issuer."
 
 
 def _day(timestamp: float) -> str:

@@ -103,7 +103,11 @@ class StatusReader:
 
     def _certificate_problems(self, expiries: Mapping[str, float | None]) -> Iterable[str]:
         identity, known = self._settings.identity, {owner: end for owner, end in expiries.items() if end is not None}
-        return problems.of_certificates(identity.authorities_expire_at(), known, time.time()) if identity else ()
+        if identity is None:
+            return ()
+        if identity.needs_restart():
+            return problems.of_changed_authorities()
+        return problems.of_certificates(identity.authorities_expire_at(), known, time.time())
 
 
 def _replicas_by_pod(shares: Mapping[str, float | None]) -> list[dict[str, object]]:

@@ -1,7 +1,8 @@
 import pytest
 from cryptography import x509
 
-from service.tls import CertificateError, check_role, parse_identity
+from service import web
+from service.tls import CertificateError, check_role, expiry_or_zero, parse_identity
 from tests.app.identities import Flaw, Identities
 
 
@@ -34,6 +35,33 @@ def test_expired_copy_of_ca_is_ignored(identities):
     assert identity.expires_at() == expiry_of(identity.certificate)
 
 
+def test_renewed_certificate_is_loaded_without_restart(identities):
+    identity = identities.make("counter", Flaw.EXPIRED)
+    assert expiry_or_zero(identity.expires_at) == 0
+    identities.renew(identity, "counter")
+    assert (identity.expires_at(), identity.needs_restart()) == (expiry_of(identity.certificate), False)
+
+
+def test_changed_ca_needs_restart_once_certificate_matches(identities, tmp_path):
+    identity, other_issuer = identities.make("counter"), Identities(tmp_path)
+    expiry = identity.expires_at()
+
+    identity.authorities.write_text(other_issuer.make("counter").authorities.read_text())
+    assert (identity.expires_at(), identity.needs_restart()) == (expiry, False)
+
+    other_issuer.renew(identity, "counter")
+    assert identity.needs_restart()
+
+
+def test_file_that_disappears_is_certificate_error(identities):
+    identity = parse_identity(str(identities.make("counter").folder))
+    identity.key.unlink()
+    with pytest.raises(CertificateError, match="No such file"):
+        identity.expires_at()
+    with pytest.raises(web.WebError, match="No such file"):
+        web.call("https://127.0.0.1:1", 1, identity)
+
+
 def test_identity_is_parsed_from_its_folder(identities):
     identity = identities.make("counter")
     assert parse_identity(str(identity.folder)) == identity
@@ -49,9 +77,10 @@ def test_key_of_another_certificate_is_rejected(identities):
 @pytest.mark.parametrize("file", ["tls.crt", "tls.key", "ca.crt"])
 def test_missing_or_invalid_file_is_rejected(identities, file):
     folder = identities.make("counter").folder
-    (folder / file).write_text("something else")
-    with pytest.raises(ValueError, match=r"has invalid files \(.+\)"):
-        parse_identity(str(folder))
+    for content in ("something else", ""):
+        (folder / file).write_text(content)
+        with pytest.raises(ValueError, match=r"has invalid files \(.+\)"):
+            parse_identity(str(folder))
     (folder / file).unlink()
     with pytest.raises(ValueError, match=r"can't be read \(.*No such file"):
         parse_identity(str(folder))

@@ -1,13 +1,13 @@
 import socket
 import ssl
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 
 import pytest
 
 from service.tls import Identity
 from service.tls_proxy import start_tls_proxy
 from tests.app.fake_http_server import Answer, FakeHttpServer
-from tests.app.identities import Flaw
+from tests.app.identities import Flaw, Identities
 from tests.waiting import wait_until
 
 # The address at which others reach this pod. The server behind the proxy listens at 127.0.0.1.
@@ -18,11 +18,17 @@ REQUEST = b"GET /a HTTP/1.0\r\n\r\n"
 
 @pytest.fixture
 def server_behind_proxy(identities):
+    with behind_proxy(identities.make("backup")) as server:
+        yield server
+
+
+@contextmanager
+def behind_proxy(identity):
     """Start a server behind a proxy that accepts members and the controller."""
     while True:
         with FakeHttpServer({"GET /a": Answer(b"the answer")}) as server:
             try:
-                address = start_tls_proxy(identities.make("backup"), POD_IP, server.port, ("root", "controller"))
+                address = start_tls_proxy(identity, POD_IP, server.port, ("root", "controller"))
             except OSError:
                 continue  # another test uses this port at POD_IP
             assert address == "127.0.0.1"
@@ -70,6 +76,20 @@ def test_unaccepted_certificate_is_refused_and_logged(server_behind_proxy, ident
     assert send_request(server_behind_proxy, identities.make(role, flaw)) == b""
     wait_until(lambda: f"refused a connection: {reason}" in caplog.text)
     assert server_behind_proxy.requests == []
+
+
+@pytest.mark.parametrize("intermediate_days", [0, 3])
+def test_renewed_certificates_are_used_by_both_ends(tmp_path, intermediate_days):
+    identities = Identities(tmp_path, intermediate_days=intermediate_days)
+    own, client = identities.make("backup", Flaw.EXPIRED), identities.make("root", Flaw.EXPIRED)
+    with behind_proxy(own) as server:
+        with pytest.raises(ssl.SSLError, match="certificate has expired"):
+            send_request(server, client)
+
+        identities.renew(own, "backup")
+        identities.renew(client, "root")
+
+        assert send_request(server, client).endswith(b"the answer")
 
 
 def test_client_without_certificate_is_refused_and_logged(server_behind_proxy, identities, caplog):

@@ -13,7 +13,7 @@ from counter.protocol import peers
 from counter.protocol.commit import Batch, Blocked, Counted, Increment, ReceiptGone
 from counter.protocol.peers import PeerClient, PeerServer, encode_batch, parse_batch
 from etcd.errors import EtcdUnavailableError
-from tests.app.identities import Flaw
+from tests.app.identities import Flaw, Identities
 from tests.waiting import wait_until
 
 BATCH = Batch("w/host:1/id", 17, 5, [Increment("", 2), Increment("a"), Increment("", 1, b"k\xff")])
@@ -153,6 +153,16 @@ def test_peer_without_valid_certificate_is_rejected(encrypted, inbox, identities
         commit(encrypted, role and identities.make(role, flaw))
     wait_until(lambda: f"refused the connection from 127.0.0.1: {reason}" in caplog.text)
     assert inbox.batches == []
+
+
+@pytest.mark.parametrize("intermediate_days", [0, 3])
+def test_replicas_use_renewed_certificates(inbox, tmp_path, intermediate_days):
+    identities = Identities(tmp_path, intermediate_days=intermediate_days)
+    identity = identities.make("counter", Flaw.EXPIRED)
+    with closing(PeerServer(0, inbox, identity, "127.0.0.1")) as server:
+        assert commit(server, identity) == [None, None]
+        identities.renew(identity, "counter")
+        assert commit(server, identity) == [COUNTED] * 2
 
 
 def test_server_without_replica_certificate_gets_no_batch(inbox, identities, caplog):

@@ -103,7 +103,7 @@ DAY = 24 * 60 * 60
         (3000, 91, []),
         (3000, 89, ["expire soon for backup. The first expires on 1970-03-31.", "`pulumi up`"]),
         (89, 89, ["CA certificate expires on 1970-03-31. Replace the CA", "Run `pulumi up` three times"]),
-        (3000, -1, ["have expired for backup.", "Don't restart any pod"]),
+        (3000, -1, ["have expired for backup.", "your own issuer", "Don't restart any pod"]),
     ],
 )
 def test_certificate_is_reported_90_days_ahead(ca_days, backup_days, words):
