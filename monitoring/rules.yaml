@@ -160,13 +160,17 @@ groups:
         annotations:
           summary: Pods in {{ $labels.namespace }} don't accept each other's certificates.
           runbook: docs/alerts.md#certificaterefused
+      # Pods of earlier releases report only the expiry.
       - alert: CertificateEnds
-        expr: >-
-          min by (cluster, namespace) (ha_counter_certificate_expiry_timestamp_seconds > 0) - time() < 90 * 86400
+        expr: |-
+          min by (cluster, namespace) (
+            ha_counter_certificate_due_timestamp_seconds > 0
+            or (ha_counter_certificate_expiry_timestamp_seconds > 0) - 90 * 86400
+          ) < time()
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Certificates in {{ $labels.namespace }} expire within 90 days.
+          summary: Certificates in {{ $labels.namespace }} expire soon.
           runbook: docs/alerts.md#certificateends
 
   - name: ha-counter etcd

@@ -15,7 +15,7 @@ from prometheus_client import (
 
 from service.falcon_app import FunctionResource, new_app
 from service.http_server import HttpServer
-from service.tls import CertificateError, Identity
+from service.tls import EXPIRED, CertificateError, Deadlines, Identity
 
 _log = logging.getLogger(__name__)
 
@@ -29,20 +29,24 @@ def serve_metrics(
 ) -> None:
     """Serve /metrics, /healthz and `resources` in threads until the process ends. Raises OSError if the port is taken.
 
-    Also adds process metrics and the certificate's expiry time to `registry`. `resources` maps paths to Falcon
+    Also adds process metrics and the certificate's deadlines to `registry`. `resources` maps paths to Falcon
     resources.
     """
     # Otherwise each Prometheus counter would get an unneeded `_created` series.
     disable_created_metrics()  # type: ignore[no-untyped-call]
     ProcessCollector(registry=registry)
     if identity is not None:
-        gauge = Gauge(
+        Gauge(
             "ha_counter_certificate_expiry_timestamp_seconds",
             "Time at which the certificate expires, as a Unix timestamp, or 0 if peers would reject it.",
             registry=registry,
-        )
-        gauge.set_function(lambda: _expiry_of(identity))
-        _expiry_of(identity)  # log an invalid certificate at startup
+        ).set_function(lambda: _deadlines_of(identity).expires_at)
+        Gauge(
+            "ha_counter_certificate_due_timestamp_seconds",
+            "Time from which the certificate is due for renewal, as a Unix timestamp, or 0 if peers would reject it.",
+            registry=registry,
+        ).set_function(lambda: _deadlines_of(identity).due_at)
+        _deadlines_of(identity)  # log an invalid certificate at startup
     # Don't log clients that disconnect, nor requests that wait a moment for a thread.
     logging.getLogger("waitress").setLevel(logging.ERROR)
     routes = {
@@ -55,13 +59,13 @@ def serve_metrics(
     threading.Thread(target=server.run, name="metrics port", daemon=True).start()
 
 
-def _expiry_of(identity: Identity) -> float:
+def _deadlines_of(identity: Identity) -> Deadlines:
     try:
-        return identity.expires_at()
+        return identity.deadlines()
     except CertificateError as error:
         _log.error(
             "the certificate in %s would be rejected by peers: %s. Renew it with `pulumi up` or your own issuer",
             identity.folder,
             error,
         )
-        return 0.0
+        return EXPIRED

@@ -15,7 +15,7 @@ from service.environment import parse_log_level, parse_nonblank, parse_port, var
 from service.falcon_app import FunctionResource
 from service.http_server import HttpServer
 from service.metrics_port import serve_metrics
-from service.tls import TLS_DIR_VARIABLE, CertificateError, Identity, expiry_or_zero
+from service.tls import TLS_DIR_VARIABLE, CertificateError, Identity, deadlines_or_expired
 from service.tls_proxy import start_tls_proxy
 
 _log = logging.getLogger(__name__)
@@ -44,20 +44,25 @@ def serve(
     """Serve until the process gets SIGTERM or SIGINT. Then exit immediately, without waiting for threads.
 
     Only pods whose certificates have one of `roles` can reach the WSGI application. The metrics and /status are open to
-    all clients. /status returns the result of `status` plus the certificate's expiry time. `options` are passed to
+    all clients. /status returns the result of `status` plus the certificate's deadlines. `options` are passed to
     waitress.
     """
     for signal_number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(signal_number, lambda *_: os._exit(0))
     address = start_tls_proxy(settings.identity, settings.pod_ip, settings.port, roles)
     server = HttpServer(app, settings.port, address, **options)
-    status_resource = FunctionResource(lambda: json.dumps({**status(), **_expiry(settings.identity)}).encode())
+    status_resource = FunctionResource(
+        lambda: json.dumps({**status(), **certificate_fields(settings.identity)}).encode()
+    )
     serve_metrics(settings.metrics_port, registry, settings.identity, {"/status": status_resource})
     _log.info("serving on port %s", server.effective_port)
     server.run()
 
 
-def _expiry(identity: Identity | None) -> dict[str, float]:
-    with suppress(CertificateError):  # `metrics_port.py` logs certificate errors other than expiry
-        return {"certificate_expires_at": expiry_or_zero(identity.expires_at)} if identity else {}
+def certificate_fields(identity: Identity | None) -> dict[str, float]:
+    """Return the fields of /status that have the certificate's deadlines."""
+    if identity is not None:
+        with suppress(CertificateError):  # `metrics_port.py` logs certificate errors other than expiry
+            deadlines = deadlines_or_expired(identity.deadlines)
+            return {"certificate_expires_at": deadlines.expires_at, "certificate_due_at": deadlines.due_at}
     return {}

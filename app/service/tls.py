@@ -12,7 +12,7 @@ This module uses only the standard library, because the etcd members also import
 
 import socket
 import ssl
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
@@ -34,9 +34,27 @@ _MAX_HANDSHAKE_MESSAGES = 6
 # 3.7). No other update causes that error.
 _EXPIRY_MESSAGES = ("certificate has expired", "ALERT_CERTIFICATE_EXPIRED", "ALERT_UNKNOWN_CA")
 
+# A certificate is due for renewal in this last share of its lifetime. cert-manager renews it when a third is left:
+# https://cert-manager.io/docs/usage/certificate/#reissuance-triggered-by-expiry-renewal
+_NOTICE_SHARE = 1 / 4
+
+# A long-lived certificate is due only this many seconds before it expires.
+MAX_NOTICE = 90 * 24 * 60 * 60
+
 
 class CertificateError(Exception):
     """A certificate was rejected. The message gives the reason."""
+
+
+@dataclass(frozen=True)
+class Deadlines:
+    """The times at which the first of some certificates expires, and is due for renewal, as Unix timestamps."""
+
+    expires_at: float
+    due_at: float
+
+
+EXPIRED = Deadlines(0.0, 0.0)
 
 
 @dataclass(frozen=True)
@@ -76,20 +94,23 @@ class Identity:
         return self._context(ssl.Purpose.CLIENT_AUTH)
 
     def expires_at(self) -> float:
-        """Return the earliest expiry time in the certificate's chain, as a Unix timestamp.
+        """Return the earliest expiry time in the certificate's chain. Raises CertificateError like `deadlines`."""
+        return self.deadlines().expires_at
+
+    def deadlines(self) -> Deadlines:
+        """Return the deadlines of the certificate's chain.
 
         Raises CertificateError if peers would reject the certificate now. To find out, this process performs a TLS
         handshake with itself.
         """
         try:
-            return _chain_expiry_time(_handshake(self.own_server_context, self.server_context))
+            return _chain_deadlines(_handshake(self.own_server_context, self.server_context))
         except OSError as error:
             raise CertificateError(tls_error_text(error)) from error
 
-    def authorities_expire_at(self) -> float:
-        """Return the earliest expiry time among the trusted CAs, as a Unix timestamp."""
-        context = ssl.create_default_context(cadata=self._trusted_pem)
-        return min(map(_expiry_time, context.get_ca_certs()))
+    def authority_deadlines(self) -> Deadlines:
+        """Return the deadlines of the trusted CAs."""
+        return _deadlines(ssl.create_default_context(cadata=self._trusted_pem).get_ca_certs())
 
     def needs_restart(self) -> bool:
         """Return whether `ca.crt` has changed since startup, and a new process would have a valid certificate."""
@@ -99,15 +120,15 @@ class Identity:
         except (OSError, CertificateError):
             return False
 
-    def server_expires_at(self, host: str, port: int, timeout: float) -> float:
-        """Return the earliest expiry time in a server's certificate chain, as a Unix timestamp.
+    def server_deadlines(self, host: str, port: int, timeout: float) -> Deadlines:
+        """Return the deadlines of a server's certificate chain.
 
         Raises CertificateError if the certificate is rejected, and OSError if the server does not respond.
         """
         with socket.create_connection((host, port), timeout) as plain:
             try:
                 with self.client_context.wrap_socket(plain, server_hostname=host) as connection:
-                    return _chain_expiry_time(connection)
+                    return _chain_deadlines(connection)
             except ssl.SSLCertVerificationError as error:
                 raise CertificateError(tls_error_text(error)) from error
 
@@ -198,13 +219,13 @@ def is_expiry(error: Exception) -> bool:
     return any(message in str(error) for message in _EXPIRY_MESSAGES)
 
 
-def expiry_or_zero(expires_at: Callable[[], float]) -> float:
-    """Return when a certificate expires, or 0 if it has expired. Raises all other errors of `expires_at`."""
+def deadlines_or_expired(deadlines: Callable[[], Deadlines]) -> Deadlines:
+    """Return a certificate's deadlines, or EXPIRED if it has expired. Raises all other errors of `deadlines`."""
     try:
-        return expires_at()
+        return deadlines()
     except CertificateError as error:
         if is_expiry(error):
-            return 0.0
+            return EXPIRED
         raise
 
 
@@ -219,12 +240,16 @@ def _handshake(client: ssl.SSLContext, server: ssl.SSLContext) -> ssl.SSLObject:
     return sides[0]
 
 
-def _chain_expiry_time(connection: ssl.SSLSocket | ssl.SSLObject) -> float:
-    """Return the earliest expiry time of the peer's certificate and of the CAs that verified it."""
+def _chain_deadlines(connection: ssl.SSLSocket | ssl.SSLObject) -> Deadlines:
+    """Return the deadlines of the peer's certificate and of the CAs that verified it."""
     # The public `get_verified_chain` of Python 3.13 returns only DER, which the standard library can't parse.
     chain = connection._sslobj.get_verified_chain()  # type: ignore[union-attr]
-    return min(_expiry_time(certificate.get_info()) for certificate in chain)
+    return _deadlines(certificate.get_info() for certificate in chain)
 
 
-def _expiry_time(certificate: Mapping[str, Any]) -> float:
-    return float(ssl.cert_time_to_seconds(certificate["notAfter"]))
+def _deadlines(certificates: Iterable[Mapping[str, Any]]) -> Deadlines:
+    periods = [[ssl.cert_time_to_seconds(each[field]) for field in ("notBefore", "notAfter")] for each in certificates]
+    return Deadlines(
+        expires_at=float(min(end for _, end in periods)),
+        due_at=min(end - min(_NOTICE_SHARE * (end - start), MAX_NOTICE) for start, end in periods),
+    )

@@ -69,8 +69,11 @@ class Identities:
         self._unknown_authority = self._make_authority("another authority", authority_days)
         self._intermediate = self._make_intermediate(intermediate_days) if intermediate_days else None
 
-    def make(self, role: str, flaw: Flaw | None = None) -> Identity:
-        """Create an identity. With `KEY_MISMATCH`, its files can't even be loaded."""
+    def make(self, role: str, flaw: Flaw | None = None, days: tuple[int, int] | None = None) -> Identity:
+        """Create an identity. With `KEY_MISMATCH`, its files can't even be loaded.
+
+        `days` are the start and the end of the certificate's validity, relative to now.
+        """
         authorities = self._authority["certPem"]
         authority = self._unknown_authority if flaw is Flaw.UNKNOWN_AUTHORITY else self._intermediate or self._authority
         key = self._make_key()
@@ -88,6 +91,8 @@ class Identities:
                 "validityPeriodHours": 48,
             },
         )["certPem"]
+        if days is not None:
+            certificate = _sign_again(certificate, authority, days[0] * _DAY, days[1] * _DAY)
         if flaw is Flaw.EXPIRED:
             certificate = _sign_again(certificate, authority, -2 * _DAY, -_DAY)
         elif flaw is Flaw.EXPIRED_AUTHORITY:

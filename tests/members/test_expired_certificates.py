@@ -13,6 +13,7 @@ from counter.replica import Replica
 from counter.status.status import StatusReader
 from etcd.client import EtcdClient
 from etcd.endpoints import Endpoint
+from service.program import certificate_fields
 from tests.app.counter.replica_settings import SETTINGS
 from tests.app.identities import Flaw, Identities
 from tests.members.cluster import wait_until
@@ -48,12 +49,22 @@ def test_valid_certificate_is_not_taken_for_expired(member, identities):
     assert members.observe([0]).expired == set()
 
 
-@pytest.mark.parametrize(
-    ("flaw", "words"), [(Flaw.EXPIRED, "have expired for etcd-0."), (None, "expire soon for this replica, etcd-0.")]
-)
-def test_status_names_expired_and_expiring_certificates(member, identities, words):
-    with troubles_of(member, identities.make("counter")) as troubles:
+@pytest.mark.parametrize(("days", "words"), [((-91, -1), "have expired for etcd-0."), ((-70, 20), "soon for etcd-0.")])
+def test_status_names_expired_and_expiring_certificates(start_tls_member, identities, days, words):
+    member = start_tls_member(identities.make("root", days=days))
+    with troubles_of(member, identities.make("counter", days=(0, 90))) as troubles:
         wait_until(lambda: words in troubles(), "/status reports it")
+
+
+@pytest.mark.parametrize("flaw", [None])
+def test_status_judges_pods_of_both_releases(member, identities, monkeypatch):
+    identity = identities.make("backup", days=(0, 80))
+    statuses = {"new": certificate_fields(identity), "earlier": {"certificate_expires_at": identity.expires_at()}}
+    monkeypatch.setattr("counter.status.status._fetch_status", statuses.get)
+    urls = {"backup_status_url": "new", "controller_status_url": "earlier"}
+    with troubles_of(member, identities.make("counter"), **urls) as troubles:
+        wait_until(lambda: "expire soon" in troubles(), "/status reports a certificate")
+        assert "expire soon for the controller. " in troubles()
 
 
 def test_renewal_in_place_needs_no_restart(start_observed_member, identities):
@@ -91,10 +102,10 @@ def test_renewed_ca_needs_the_restart_that_status_advises(start_observed_member,
 
 
 @contextmanager
-def troubles_of(member, identity):
+def troubles_of(member, identity, **urls):
     """Run a replica, and yield a function that returns the problems in its `/status` as one text."""
     settings = replace(
-        SETTINGS, identity=identity, etcd_endpoints=[Endpoint(member.host, member.client_port, identity)]
+        SETTINGS, identity=identity, etcd_endpoints=[Endpoint(member.host, member.client_port, identity)], **urls
     )
     with closing(EtcdClient(settings.etcd_endpoints)) as etcd, closing(Replica(etcd, settings, Metrics())) as replica:
         reader = StatusReader(replica, settings)

@@ -177,6 +177,7 @@ tests:
     input_series:
       - *watched
       - {series: 'ha_counter_certificate_expiry_timestamp_seconds{namespace="n", pod="a"}', values: 31536000x10 0x20}
+      - {series: 'ha_counter_certificate_due_timestamp_seconds{namespace="n", pod="a"}', values: 23760000x10 0x20}
     promql_expr_test:
       - {eval_time: 10m, expr: *firing, exp_samples: []}
       - eval_time: 25m
@@ -194,12 +195,27 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="CertificateRefused"}', value: 1}
-  # Test time starts at Unix time 0, so this certificate expires after 90 days and 30 minutes.
-  - name: CertificateEnds
+  # Test time starts at Unix time 0, so this certificate expires after 22.5 days and 30 minutes.
+  - name: CertificateEnds, in the last quarter of 90 days
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'ha_counter_certificate_expiry_timestamp_seconds{namespace="n", pod="a"}', values: 1945800x60}
+      - {series: 'ha_counter_certificate_due_timestamp_seconds{namespace="n", pod="a"}', values: 1800x60}
+    promql_expr_test:
+      - {eval_time: 29m, expr: *firing, exp_samples: []}
+      - eval_time: 45m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="CertificateEnds"}', value: 1}
+  # The certificate of pod a expires after 90 days and 30 minutes.
+  - name: CertificateEnds, for a pod of an earlier release beside a new pod
     interval: 1m
     input_series:
       - *watched
       - {series: 'ha_counter_certificate_expiry_timestamp_seconds{namespace="n", pod="a"}', values: 7777800x60}
+      - {series: 'ha_counter_certificate_expiry_timestamp_seconds{namespace="n", pod="b"}', values: 7776000x60}
+      - {series: 'ha_counter_certificate_due_timestamp_seconds{namespace="n", pod="b"}', values: 5832000x60}
     promql_expr_test:
       - {eval_time: 29m, expr: *firing, exp_samples: []}
       - eval_time: 45m

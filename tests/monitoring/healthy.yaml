@@ -11,6 +11,7 @@
 - series: process_start_time_seconds{namespace="n", pod="counter-1", app_kubernetes_io_part_of="ha-counter"}
   values: 100x400
 - {series: 'ha_counter_certificate_expiry_timestamp_seconds{namespace="n", pod="a"}', values: 31536000x400}
+- {series: 'ha_counter_certificate_due_timestamp_seconds{namespace="n", pod="a"}', values: 23760000x400}
 
 - {series: 'counter_increments_total{namespace="n", outcome="counted"}', values: 0+1000000x400}
 - {series: 'counter_increments_total{namespace="n", outcome="unknown"}', values: 0+10x400}

@@ -6,6 +6,7 @@ from typing import Any
 
 from counter.status.members import MemberStatus
 from etcd.keys import repair_hint
+from service.tls import Deadlines
 
 # Report a problem if the backup journal lags by more than this many seconds. One or two are normal.
 _MAX_LAG = 10.0
@@ -16,9 +17,6 @@ _MAX_OFFSITE_AGE = 60.0
 
 # Report a problem if more than this fraction of the capacity is used. The alert RoomFillsUp uses the same threshold.
 _MAX_ROOM_SHARE = 0.8
-
-# Report a certificate this many seconds before it expires. The alert CertificateEnds uses the same threshold.
-_CERTIFICATE_NOTICE = 90 * 24 * 60 * 60
 
 
 def of_members(members: Sequence[MemberStatus], *, has_quorum: bool) -> Iterator[str]:
@@ -63,18 +61,15 @@ def of_changed_authorities() -> Iterator[str]:
     )
 
 
-def of_certificates(ca_expiry: float, expiries: Mapping[str, float], now: float) -> Iterator[str]:
-    """Report certificates that have expired or will expire soon.
-
-    `expiries` maps each certificate's owner to its expiry, as a Unix time. An expiry of 0 counts as expired.
-    """
-    expiring = {owner: expiry for owner, expiry in expiries.items() if expiry < now + _CERTIFICATE_NOTICE}
+def of_certificates(authorities: Deadlines, by_owner: Mapping[str, Deadlines], now: float) -> Iterator[str]:
+    """Report certificates that have expired, or are due for renewal. The alert CertificateEnds uses the same times."""
+    expiring = {owner: deadlines.expires_at for owner, deadlines in by_owner.items() if deadlines.due_at < now}
     if expired := [owner for owner, expiry in expiring.items() if expiry < now]:
         yield f"Certificates have expired for {', '.join(expired)}."
         yield "Renew them with `pulumi up`, or with your own issuer."
         yield "Don't restart any pod until then, because a restarted pod could not reconnect."
-    elif ca_expiry < now + _CERTIFICATE_NOTICE:
-        yield f"The CA certificate expires on {_day(ca_expiry)}. Replace the CA before then."
+    elif authorities.due_at < now:
+        yield f"The CA certificate expires on {_day(authorities.expires_at)}. Replace the CA before then."
         yield "Run `pulumi up` three times, or use your own issuer, as described in docs/security.md#certificates."
     elif expiring:
         first_day = _day(min(expiring.values()))

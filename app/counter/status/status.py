@@ -23,7 +23,7 @@ from counter.status.members import member_statuses
 from etcd.member import MemberClient
 from service import web
 from service.advice import add_flags
-from service.tls import expiry_or_zero
+from service.tls import MAX_NOTICE, Deadlines, deadlines_or_expired
 
 # Seconds for which a response is cached.
 _MAX_AGE = 1.0
@@ -31,8 +31,6 @@ _MAX_AGE = 1.0
 # Seconds to wait for each program's status, and for all of them together.
 _CALL_TIMEOUT = 0.4
 _OVERALL_TIMEOUT = 0.5
-
-_EXPIRY_FIELD = "certificate_expires_at"  # in the status of the controller and of the backup service
 
 _Answer = TypeVar("_Answer")
 
@@ -46,11 +44,11 @@ class StatusReader:
         self._settings = settings
         members = [MemberClient(endpoint, timeout=_CALL_TIMEOUT) for endpoint in settings.etcd_endpoints]
         self._members = {f"etcd-{number}": member for number, member in enumerate(members)}
-        self._expiries: dict[str, Callable[[], float]] = {}  # by certificate owner
+        self._certificates: dict[str, Callable[[], Deadlines]] = {}  # by certificate owner
         if identity := settings.identity:
-            self._expiries["this replica"] = identity.expires_at
+            self._certificates["this replica"] = identity.deadlines
             for name, member in zip(self._members, settings.etcd_endpoints, strict=True):
-                self._expiries[name] = partial(identity.server_expires_at, member.host, member.port, _CALL_TIMEOUT)
+                self._certificates[name] = partial(identity.server_deadlines, member.host, member.port, _CALL_TIMEOUT)
         self._history = History(lambda: replica.epoch_state)
         self._history.start()
         self._threads = ThreadPoolExecutor(2 * len(members) + 3, "status")
@@ -66,17 +64,19 @@ class StatusReader:
         controller_url, backup_url = self._settings.controller_status_url, self._settings.backup_status_url
         controller_future = self._threads.submit(_fetch_status, controller_url)
         backup_future = self._threads.submit(_fetch_status, backup_url)
-        expiry_futures = {owner: self._threads.submit(expiry_or_zero, read) for owner, read in self._expiries.items()}
+        certificate_futures = {
+            owner: self._threads.submit(deadlines_or_expired, read) for owner, read in self._certificates.items()
+        }
         query = total_query("")
         totals = _result_before(deadline, self._replica.fetch(query))
 
         members = member_statuses({name: _result_before(deadline, future) for name, future in member_futures.items()})
         controller = _result_before(deadline, controller_future) or {}
         backup = _result_before(deadline, backup_future) or {}
-        expiries = {owner: _result_before(deadline, future) for owner, future in expiry_futures.items()}
-        expiries |= {"the controller": controller.get(_EXPIRY_FIELD), "the backup service": backup.get(_EXPIRY_FIELD)}
+        certificates = {owner: _result_before(deadline, future) for owner, future in certificate_futures.items()}
+        certificates |= {"the controller": _deadlines_in(controller), "the backup service": _deadlines_in(backup)}
         troubles = [
-            *self._certificate_problems(expiries),
+            *self._certificate_problems(certificates),
             *problems.of_members(members, has_quorum=totals is not None),
             *problems.of_counters(self._replica.epoch_state.invalid_totals),
             *problems.of_room(self._replica.room.used_share),
@@ -101,13 +101,22 @@ class StatusReader:
         }
         return json.dumps(status, separators=(",", ":")).encode()
 
-    def _certificate_problems(self, expiries: Mapping[str, float | None]) -> Iterable[str]:
-        identity, known = self._settings.identity, {owner: end for owner, end in expiries.items() if end is not None}
+    def _certificate_problems(self, certificates: Mapping[str, Deadlines | None]) -> Iterable[str]:
+        identity = self._settings.identity
         if identity is None:
             return ()
         if identity.needs_restart():
             return problems.of_changed_authorities()
-        return problems.of_certificates(identity.authorities_expire_at(), known, time.time())
+        known = {owner: deadlines for owner, deadlines in certificates.items() if deadlines is not None}
+        return problems.of_certificates(identity.authority_deadlines(), known, time.time())
+
+
+def _deadlines_in(status: Mapping[str, Any]) -> Deadlines | None:
+    """Return the certificate's deadlines in the status of the controller or the backup service, or None if unknown."""
+    if (expires_at := status.get("certificate_expires_at")) is None:
+        return None
+    # Earlier releases report only the expiry.
+    return Deadlines(expires_at, status.get("certificate_due_at", expires_at - MAX_NOTICE))
 
 
 def _replicas_by_pod(shares: Mapping[str, float | None]) -> list[dict[str, object]]:

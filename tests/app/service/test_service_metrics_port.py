@@ -11,6 +11,7 @@ from service.sockets import raise_open_file_limit
 from tests.app.identities import Flaw
 
 CERTIFICATE = "ha_counter_certificate_expiry_timestamp_seconds"
+DUE = "ha_counter_certificate_due_timestamp_seconds"
 
 
 class Status:
@@ -37,12 +38,13 @@ def test_metrics_show_when_certificate_expires(identities, unused_ports, caplog)
     identity, registry = identities.make("backup"), CollectorRegistry()
     serve_metrics(unused_ports[0], registry, identity, {})
     assert registry.get_sample_value(CERTIFICATE) == identity.expires_at()
+    assert registry.get_sample_value(DUE) == identity.deadlines().due_at
     assert caplog.text == ""
 
     identity, registry = identities.make("backup", Flaw.EXPIRED), CollectorRegistry()
     serve_metrics(unused_ports[1], registry, identity, {})
     assert f"the certificate in {identity.folder} would be rejected by peers: certificate has expired. " in caplog.text
-    assert registry.get_sample_value(CERTIFICATE) == 0
+    assert registry.get_sample_value(CERTIFICATE) == registry.get_sample_value(DUE) == 0
 
 
 def test_probes_are_answered_beside_thousand_idle_connections(unused_port):

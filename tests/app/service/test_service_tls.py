@@ -1,8 +1,10 @@
+import time
+
 import pytest
 from cryptography import x509
 
 from service import web
-from service.tls import CertificateError, check_role, expiry_or_zero, parse_identity
+from service.tls import EXPIRED, CertificateError, check_role, deadlines_or_expired, parse_identity
 from tests.app.identities import Flaw, Identities
 
 
@@ -29,6 +31,12 @@ def test_identity_expires_with_earliest_of_chain(tmp_path, root_days, intermedia
     assert identity.expires_at() == expiry_of(identity.folder / file, position)
 
 
+@pytest.mark.parametrize(("days", "due_in_days"), [((0, 90), 67.5), ((-80, 20), -5), ((0, 3000), 2910)])
+def test_renewal_is_due_relative_to_lifetime(tmp_path, days, due_in_days):
+    identity = Identities(tmp_path, authority_days=3650).make("counter", days=days)
+    assert (identity.deadlines().due_at - time.time()) / 86400 == pytest.approx(due_in_days, abs=0.01)
+
+
 def test_expired_copy_of_ca_is_ignored(identities):
     identity, outdated = identities.make("counter"), identities.make("counter", Flaw.EXPIRED_AUTHORITY)
     identity.authorities.write_text(outdated.authorities.read_text() + identity.authorities.read_text())
@@ -37,7 +45,7 @@ def test_expired_copy_of_ca_is_ignored(identities):
 
 def test_renewed_certificate_is_loaded_without_restart(identities):
     identity = identities.make("counter", Flaw.EXPIRED)
-    assert expiry_or_zero(identity.expires_at) == 0
+    assert deadlines_or_expired(identity.deadlines) == EXPIRED
     identities.renew(identity, "counter")
     assert (identity.expires_at(), identity.needs_restart()) == (expiry_of(identity.certificate), False)
 

@@ -2,6 +2,7 @@ import pytest
 
 from counter.status.members import MemberStatus
 from counter.status.problems import of_backup, of_bucket, of_certificates, of_controller, of_counters, of_members
+from service.tls import Deadlines
 
 VOTER = MemberStatus("etcd-0", ready=True, votes=True, leads=True, revision=7, bytes=9)
 LEARNER = MemberStatus("etcd-1", ready=True, votes=False, leads=False, revision=7, bytes=9)
@@ -100,13 +101,14 @@ DAY = 24 * 60 * 60
 @pytest.mark.parametrize(
     ("ca_days", "backup_days", "words"),
     [
-        (3000, 91, []),
-        (3000, 89, ["expire soon for backup. The first expires on 1970-03-31.", "`pulumi up`"]),
+        (3000, 21, []),
+        (3000, 19, ["expire soon for backup. The first expires on 1970-01-20.", "`pulumi up`"]),
         (89, 89, ["CA certificate expires on 1970-03-31. Replace the CA", "Run `pulumi up` three times"]),
         (3000, -1, ["have expired for backup.", "your own issuer", "Don't restart any pod"]),
     ],
 )
-def test_certificate_is_reported_90_days_ahead(ca_days, backup_days, words):
-    ends = {"etcd-0": ca_days * DAY, "backup": backup_days * DAY}
-    sentences = [*of_certificates(ca_days * DAY, ends, now=0)]
+def test_certificate_is_reported_once_it_is_due(ca_days, backup_days, words):
+    ca = Deadlines(ca_days * DAY, due_at=(ca_days - 90) * DAY)
+    backup = Deadlines(backup_days * DAY, due_at=(backup_days - 20) * DAY)
+    sentences = [*of_certificates(ca, {"etcd-0": ca, "backup": backup}, now=0)]
     assert [each in sentence for each, sentence in zip(words, sentences, strict=True)] == [True] * len(words)
