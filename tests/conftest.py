@@ -6,6 +6,8 @@ import shutil
 
 import pytest
 
+from tests.app.fake_http_server import FakeHttpServer
+
 
 @pytest.fixture
 def install(tmp_path, monkeypatch):
@@ -30,3 +32,18 @@ def install(tmp_path, monkeypatch):
 
     yield install
     assert not refused.exists(), f"a stand-in does not know these arguments:\n{refused.read_text()}"
+
+
+@pytest.fixture
+def no_aws(monkeypatch):
+    """Point obstore's sources of credentials at a server on loopback, and fail the test if that gets a request.
+
+    Otherwise, a store without credentials would ask the metadata service of the machine that runs the tests.
+    """
+    for name in [name for name in os.environ if name.startswith("AWS_") or name.lower().endswith("_proxy")]:
+        monkeypatch.delenv(name)
+    with FakeHttpServer() as server:
+        for name in ("AWS_METADATA_ENDPOINT", "AWS_ENDPOINT_URL_STS", "AWS_CONTAINER_CREDENTIALS_FULL_URI"):
+            monkeypatch.setenv(name, server.url)
+        yield
+    assert server.requests == []

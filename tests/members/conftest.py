@@ -104,7 +104,7 @@ def start_observed_member(start_tls_member, monkeypatch):
 
 
 @pytest.fixture
-def garage(tmp_path):
+def garage(tmp_path, no_aws):
     if not conda_forge.runs_here():
         pytest.skip("run the tests with a bucket on Linux on x86-64")
     with running_garage(tmp_path / "garage") as server:

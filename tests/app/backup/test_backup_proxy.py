@@ -1,6 +1,5 @@
 """Bucket errors name a proxy if and only if obstore uses that proxy."""
 
-import os
 from types import SimpleNamespace
 
 import pytest
@@ -9,11 +8,7 @@ from backup.offsite.bucket import BEGINNING, Bucket, OffsiteError
 from tests.app.fake_http_server import FakeHttpServer
 from tests.ports import unused_port
 
-
-@pytest.fixture(autouse=True)
-def no_proxy_of_this_machine(monkeypatch):
-    for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
-        monkeypatch.delenv(name)
+pytestmark = pytest.mark.usefixtures("no_aws")  # also removes this machine's proxy variables
 
 
 def error_of(endpoint):

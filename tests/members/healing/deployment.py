@@ -427,13 +427,18 @@ def _child_of(pid: int) -> int | None:
     return int(children[0]) if children else None
 
 
+def _inherited_variables() -> dict[str, str]:
+    """Return PATH, and the variables of the fixture `no_aws`."""
+    return {name: value for name, value in os.environ.items() if name == "PATH" or name.startswith("AWS_")}
+
+
 def _start_module(
     module: str, environment: dict[str, str], log: Path, command_prefix: tuple[str, ...] = ()
 ) -> subprocess.Popen[bytes]:
     with log.open("ab") as file:
         return subprocess.Popen(
             [*command_prefix, sys.executable, "-u", "-m", module],
-            env={"PATH": os.environ["PATH"], **_INJECTED_PROXY, **environment},
+            env={**_inherited_variables(), **_INJECTED_PROXY, **environment},
             stdin=subprocess.DEVNULL,
             stdout=file,
             stderr=file,

@@ -39,7 +39,7 @@ _ALWAYS = (
 @pytest.mark.parametrize(
     "scenario", [*_ALWAYS, *(pytest.param(name, marks=pytest.mark.long) for name in SCENARIOS if name not in _ALWAYS)]
 )
-def test_deployment_heals_by_itself(scenario, programs):
+def test_deployment_heals_by_itself(scenario, programs, request):
     if os.geteuid() != 0 or shutil.which("ip") is None:
         pytest.skip("run `make members` as root, with iproute2 installed")
     if scenario == "taken_bucket" and shutil.which("promtool") is None:
@@ -47,6 +47,7 @@ def test_deployment_heals_by_itself(scenario, programs):
     etcd_programs.build(PREVIOUS_ETCD_MODULE)  # the isolated process below has no network to download it
     if SCENARIOS[scenario] in BUCKET_SCENARIOS:
         garage.install()
+        request.getfixturevalue("no_aws")
     command = [*_ISOLATED, sys.executable, "-m", "tests.members.healing.scenarios", str(programs), scenario]
     # Don't use `tmp_path`, because the path of a Unix socket in that folder would be too long.
     with TemporaryDirectory() as folder:
