@@ -18,6 +18,7 @@ from tests.infra.configs import config_run, dev_config
 from tests.infra.program_run import SECRET, readable_inputs, run_program
 
 BUCKET = {"offsite_url": "s3://numbers/prod", "offsite_access_key_id": "me", "offsite_secret_access_key": "sesame"}
+GOVCLOUD_KEY = "arn:aws-us-gov:kms:us-gov-west-1:111122223333:key/mrk-0a1b2c3d"
 
 
 @pytest.mark.parametrize(
@@ -29,6 +30,7 @@ BUCKET = {"offsite_url": "s3://numbers/prod", "offsite_access_key_id": "me", "of
         ("offsite_endpoint", "http://[fd00::7]:3900", "http://[fd00::7]:3900"),
         ("offsite_secret_access_key", "ab+c/\n", "ab+c/"),
         ("offsite_encryption", "aes256 ", "AES256"),
+        ("offsite_encryption", f"'{GOVCLOUD_KEY}'", GOVCLOUD_KEY),
         ("offsite_read_only", " True", True),
     ],
 )
@@ -53,7 +55,10 @@ def test_pasted_values_are_normalized(name, typed, meant):
         ({"offsite_former_owner": "prod"}, ["offsiteFormerOwner is 'prod': it must be PROJECT/STACK"]),
         ({"offsite_authority": "ca.pem"}, ["offsiteAuthority is 'ca.pem': it must be the certificate"]),
         ({"offsite_authority": "-----BEGIN PRIVATE KEY-----\nsesame"}, ["offsiteAuthority is invalid: "]),
-        ({"offsite_encryption": True}, ["offsiteEncryption is 'true': it must be AES256 or aws:kms"]),
+        *(
+            ({"offsite_encryption": text}, [f"offsiteEncryption is {text!r}: it must be AES256, aws:kms, a KMS key's"])
+            for text in ("true", "alias/numbers", "arn:aws:iam::111122223333:role/numbers")
+        ),
         ({"offsite_read_only": "yes"}, ["offsiteReadOnly is 'yes': it must be true or false"]),
         (
             {"offsite_read_only": True, "offsite_former_owner": "a/b"},

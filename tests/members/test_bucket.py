@@ -13,6 +13,8 @@ from tests.infra.component import ARGS
 from tests.infra.program_run import DEPLOYMENT, run_program
 from tests.members.bucket_proxy import bucket_proxy, with_object_lock, without_checksums
 
+KMS_KEY = "arn:aws:kms:eu-central-1:111122223333:key/0a1b2c3d-0000-4000-8000-0a1b2c3d4e5f"
+
 
 def bucket_behind(url, garage, **settings):
     keys = {"offsite_access_key_id": garage.access_key_id, "offsite_secret_access_key": garage.secret_access_key}
@@ -65,12 +67,16 @@ def test_redirect_to_another_region_names_the_setting(garage):
         bucket_behind(url, garage).snapshots(BEGINNING)
 
 
-@pytest.mark.parametrize(("encryption", "size"), [("AES256", 100), ("aws:kms", 100), ("AES256", 11 << 20)])
-def test_encryption_setting_satisfies_the_bucket_policy(garage, monkeypatch, encryption, size):
+@pytest.mark.parametrize(
+    ("encryption", "size", "expected"),
+    [("AES256", 100, ["AES256", None]), ("aws:kms", 100, ["aws:kms", None]), (KMS_KEY, 11 << 20, ["aws:kms", KMS_KEY])],
+)
+def test_encryption_setting_satisfies_the_bucket_policy(garage, monkeypatch, encryption, size, expected):
     def policy(method, headers, body):
-        """Like Amazon S3, expect the header only in the request that creates an object, and not in its parts."""
+        """Like Amazon S3, expect the headers only in the request that creates an object, and not in its parts."""
         creates_object = (method, len(body)) in (("PUT", size), ("POST", 0))
-        is_allowed = headers["x-amz-server-side-encryption"] == (encryption if creates_object else None)
+        sent = [headers["x-amz-server-side-encryption"], headers["x-amz-server-side-encryption-aws-kms-key-id"]]
+        is_allowed = sent == (expected if creates_object else [None, None])
         return None if is_allowed else (403, b"<Error><Code>AccessDenied</Code></Error>")
 
     config = {"offsiteUrl": "s3://numbers", "offsiteAccessKeyId": "me", "offsiteSecretAccessKey": "sesame"}

@@ -183,7 +183,12 @@ KEYS = {
             "run `pulumi config set offsiteAuthority < FILE`, or pass the file's content to HaCounter",
         )
     ),
-    "offsiteEncryption": Key(matching('AES256 or aws:kms, or "" for the bucket\'s default', "|AES256|aws:kms")),
+    "offsiteEncryption": Key(
+        matching(
+            "AES256, aws:kms, a KMS key's ARN like arn:aws:kms:REGION:ACCOUNT:key/ID, or \"\" for the bucket's default",
+            r"|AES256|aws:kms|arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/[\w-]+",
+        )
+    ),
     "offsiteAccessKeyId": Key(
         matching(f"the ID of an access key for the bucket. {_NO_IDENTITIES}", r"[!-~]*"), is_secret=True
     ),

@@ -107,12 +107,16 @@ def _bucket_variables(settings: Settings, access_keys: core.Secret) -> dict[str,
     def from_secret(key: str) -> core.EnvVarSourceArgs:
         return core.EnvVarSourceArgs(secret_key_ref=core.SecretKeySelectorArgs(name=access_keys.metadata.name, key=key))
 
+    encryption = settings["offsite_encryption"]
+    kms_key = encryption if encryption.startswith("arn:") else ""
     texts = {
         "OFFSITE_URL": settings["offsite_url"],
         "OFFSITE_ENDPOINT": settings["offsite_endpoint"],
         "OFFSITE_REGION": settings["offsite_region"],
         "OFFSITE_AUTHORITY": settings["offsite_authority"],
-        "AWS_SERVER_SIDE_ENCRYPTION": settings["offsite_encryption"],  # the S3 client reads this variable itself
+        # The S3 client reads these two variables itself.
+        "AWS_SERVER_SIDE_ENCRYPTION": "aws:kms" if kms_key else encryption,
+        "AWS_SSE_KMS_KEY_ID": kms_key,
         "OFFSITE_OWNER": own_name(),
         "OFFSITE_FORMER_OWNER": settings["offsite_former_owner"],
         "OFFSITE_READ_ONLY": "true" if settings["offsite_read_only"] else "",
