@@ -10,8 +10,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from service.tls import Identity
 
-# A function that takes a request's method, headers and body. It returns the status and body of an error response, or
-# None to forward the request.
+# A function that takes a request's method, headers and body. It returns the status and body of the proxy's own
+# response, or None to forward the request.
 Refusal = Callable[[str, Message, bytes], tuple[int, bytes] | None]
 
 
@@ -43,6 +43,7 @@ def bucket_proxy(
             body, headers = self.rfile.read(int(self.headers.get("Content-Length", 0))), []
             if refused := refusal(self.command, self.headers, body):
                 status, content = refused
+                headers = [("Content-Type", "text/html; charset=utf-8")] if b"<html>" in content else []
             else:
                 with closing(HTTPConnection(endpoint.removeprefix("http://"))) as server:
                     server.request(self.command, self.path, body, dict(self.headers))
@@ -63,7 +64,7 @@ def bucket_proxy(
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(identity.certificate, identity.key)
             proxy.socket = context.wrap_socket(proxy.socket, server_side=True)
-        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        threading.Thread(target=proxy.serve_forever, kwargs={"poll_interval": 0.01}, daemon=True).start()
         try:
             yield f"{'https' if identity else 'http'}://{address}:{proxy.server_port}"
         finally:

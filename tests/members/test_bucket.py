@@ -1,6 +1,7 @@
 """The bucket's client with a real S3 server. A proxy adds the requirements of other servers."""
 
 import secrets
+from itertools import chain, cycle, repeat
 from types import SimpleNamespace
 
 import pytest
@@ -14,6 +15,16 @@ from tests.infra.program_run import DEPLOYMENT, run_program
 from tests.members.bucket_proxy import bucket_proxy, with_object_lock, without_checksums
 
 KMS_KEY = "arn:aws:kms:eu-central-1:111122223333:key/0a1b2c3d-0000-4000-8000-0a1b2c3d4e5f"
+SNAPSHOT = f"snapshots/E000001-R{1:020}-C{1:016x}-20300101T000000Z-00/a/b.db"
+WEB_PAGE = b"<html><body>Sign in</body></html>"
+ACCESS_DENIED = b"<Error><Code>AccessDenied</Code></Error>"
+ANY_KEY = SimpleNamespace(access_key_id="me", secret_access_key="sesame")
+
+
+def server_with(*responses):
+    """Return a proxy without an S3 server, which sends these responses in order, and then repeats the last one."""
+    answers = chain(responses, repeat(responses[-1]))
+    return bucket_proxy("", lambda *_: next(answers))
 
 
 def bucket_behind(url, garage, **settings):
@@ -45,8 +56,8 @@ def test_custom_ca_is_trusted_only_if_set(garage, tmp_path):
 
 @pytest.mark.parametrize("domain", ["s3.test", "example.test"], ids=["virtual host", "server named like the bucket"])
 def test_host_may_begin_with_bucket_name(garage, monkeypatch, domain):
-    objects, snapshot = garage.client(), f"snapshots/E000001-R{1:020}-C{1:016x}-20300101T000000Z-00/a/b.db"
-    objects.put(snapshot, b"data")
+    objects = garage.client()
+    objects.put(SNAPSHOT, b"data")
     with bucket_proxy(garage.endpoint, with_object_lock) as url:
         monkeypatch.setenv("HTTP_PROXY", url)  # so that the host name needs no DNS
         monkeypatch.setenv("NO_PROXY", "127.0.0.1")
@@ -68,6 +79,57 @@ def test_redirect_to_another_region_names_the_setting(garage):
 
 
 @pytest.mark.parametrize(
+    "responses",
+    [
+        [(200, WEB_PAGE)],
+        [(200, b"<!DOCTYPE html><html><body>Sign in<br></body></html>")],
+        [(200, b"")],
+        [(200, WEB_PAGE), (404, WEB_PAGE)],
+    ],
+    ids=["valid XML", "invalid XML", "empty", "only one page"],
+)
+def test_web_server_is_not_an_empty_bucket(no_aws, responses):
+    with (
+        server_with(*responses) as url,
+        pytest.raises(OffsiteError, match=r"^the bucket does not answer: .* not from an S3 server.* offsiteEndpoint"),
+    ):
+        bucket_behind(url, ANY_KEY).snapshots(BEGINNING)
+
+
+def test_maintenance_page_is_not_taken_for_data(garage):
+    page = None
+    with bucket_proxy(garage.endpoint, lambda *_: page) as url:
+        bucket = bucket_behind(url, garage)
+        bucket.add_piece(DataVersion(1, 1), 1, b"lines")
+        [piece] = bucket.pieces(BEGINNING)
+
+        page = 200, WEB_PAGE
+
+        with pytest.raises(OffsiteError, match="not from an S3 server"):
+            list(bucket.pieces(BEGINNING))
+        with pytest.raises(OffsiteError, match="not from an S3 server"):
+            list(bucket.read(piece.name))
+        with pytest.raises(OffsiteError, match="not from an S3 server"):
+            bucket.add_piece(DataVersion(1, 2), 1, b"lines")
+
+
+@pytest.mark.parametrize(
+    ("names", "missing_object"),
+    [([], (403, ACCESS_DENIED)), ([SNAPSHOT], (404, WEB_PAGE))],
+    ids=["key is limited to the prefix", "gateway has its own error pages"],
+)
+def test_listing_tolerates_other_errors_for_missing_objects(garage, names, missing_object):
+    for name in names:
+        garage.client().put(name, b"data")
+    answers = cycle([None, missing_object])
+    with bucket_proxy(garage.endpoint, lambda *_: next(answers)) as url:
+        bucket = bucket_behind(url, garage)
+
+        assert [stored.name for stored in bucket.snapshots(BEGINNING)] == names
+        assert list(bucket.pieces(BEGINNING)) == []
+
+
+@pytest.mark.parametrize(
     ("encryption", "size", "expected"),
     [("AES256", 100, ["AES256", None]), ("aws:kms", 100, ["aws:kms", None]), (KMS_KEY, 11 << 20, ["aws:kms", KMS_KEY])],
 )
@@ -77,7 +139,7 @@ def test_encryption_setting_satisfies_the_bucket_policy(garage, monkeypatch, enc
         creates_object = (method, len(body)) in (("PUT", size), ("POST", 0))
         sent = [headers["x-amz-server-side-encryption"], headers["x-amz-server-side-encryption-aws-kms-key-id"]]
         is_allowed = sent == (expected if creates_object else [None, None])
-        return None if is_allowed else (403, b"<Error><Code>AccessDenied</Code></Error>")
+        return None if is_allowed else (403, ACCESS_DENIED)
 
     config = {"offsiteUrl": "s3://numbers", "offsiteAccessKeyId": "me", "offsiteSecretAccessKey": "sesame"}
     backup = run_program(ARGS | config | {"offsiteEncryption": encryption}).find(DEPLOYMENT, "etcd-backup")

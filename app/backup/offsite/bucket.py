@@ -20,7 +20,7 @@ from io import BytesIO
 from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
-from obstore.exceptions import BaseError
+from obstore.exceptions import BaseError, PermissionDeniedError
 from obstore.store import S3Store
 
 from backup.offsite.proxy import proxy_for
@@ -47,6 +47,14 @@ _REQUEST_TIMEOUT = "6h"
 _CONCURRENT_PARTS = 2
 
 _BLOCK_BYTES = 1 << 20
+
+# The name of an object that never exists.
+_MISSING_OBJECT = "snapshots/missing"
+
+_NOT_S3 = (
+    "the response is not from an S3 server, and may be a web page. Check that offsiteEndpoint is the URL of the S3 "
+    "API, and that no gateway or proxy answers instead"
+)
 
 # A version that is older than all data.
 BEGINNING = DataVersion(0, 0)
@@ -112,6 +120,7 @@ class Bucket:
             retry_config={"max_retries": 1},  # the backup service retries on its own, and logs the reason
         )
         self._may_be_virtual_host = self._endpoint.lower().partition("://")[2].startswith(f"{bucket}.")
+        self._has_seen_objects = False
         self._create_stores(is_virtual_host=False)
 
     def snapshots(self, since: DataVersion) -> list[StoredSnapshot]:
@@ -119,7 +128,7 @@ class Bucket:
 
         Call this before any other method, because it finds out how to address the bucket.
         """
-        listed = self._list_snapshots(offset=f"snapshots/{_format(since)}")
+        listed = self._list_snapshots(since)
         # After a stack was renamed, two owners may have uploaded the same revision.
         listed = sorted(listed, key=lambda each: each["last_modified"], reverse=True)
         snapshots = [
@@ -131,11 +140,9 @@ class Bucket:
 
     def pieces(self, after: DataVersion) -> Iterator[StoredObject]:
         """Yield the pieces of the journal that have changes after this version, the oldest first."""
-        first = DataVersion(after.epoch, after.revision + 1)
-        with self._translate_errors():
-            for page in self._store.list("journal", offset=f"journal/{_format(first)}"):
-                names = (_PIECE_NAME.fullmatch(each["path"]) for each in page)
-                yield from (StoredObject(name[0], *_parse(name)) for name in names if name)
+        for each in self._list("journal", DataVersion(after.epoch, after.revision + 1)):
+            if name := _PIECE_NAME.fullmatch(each["path"]):
+                yield StoredObject(name[0], *_parse(name))
 
     def newest_object(self, newest_snapshot: StoredSnapshot | None) -> StoredObject | None:
         """Return an object from the bucket's latest epoch, or None if the bucket is empty.
@@ -150,7 +157,11 @@ class Bucket:
     def read(self, name: str) -> Iterator[bytes]:
         """Yield an object's content in blocks."""
         with self._translate_errors():
-            yield from map(bytes, self._store.get(name).stream(_BLOCK_BYTES))
+            response = self._store.get(name)
+            # A web page would pass for a damaged object, which a restore skips.
+            if response.attributes.get("Content-Type", "").startswith("text/html"):
+                raise self._error(Reason.NO_ANSWER, _NOT_S3)
+            yield from map(bytes, response.stream(_BLOCK_BYTES))
 
     def add_snapshot(self, snapshot: Snapshot, file: Path) -> StoredSnapshot:
         """Upload a snapshot's file. Also raises OSError."""
@@ -169,21 +180,42 @@ class Bucket:
         new_store = partial(self._new_store, virtual_hosted_style_request=is_virtual_host)
         self._store, self._store_with_checksums = new_store(), new_store(checksum_algorithm="SHA256")
 
-    def _list_snapshots(self, offset: str) -> Sequence["ObjectMeta"]:
+    def _list_snapshots(self, since: DataVersion) -> Sequence["ObjectMeta"]:
         """List the snapshots' objects. Switch to virtual-hosted requests if the server shows that it expects them.
 
         The host name is no proof, as the bucket `minio` at minio.example.com shows, and a wrong guess would make the
         bucket seem empty. But only a virtual host takes the path /BUCKET for an object, and responds with NoSuchKey.
         """
         try:
-            with self._translate_errors():
-                return self._store.list("snapshots", offset=offset).collect()
+            return [*self._list("snapshots", since)]
         except OffsiteError as error:
             if not self._may_be_virtual_host or "NoSuchKey" not in str(error):
                 raise
         self._create_stores(is_virtual_host=True)
+        return [*self._list("snapshots", since)]
+
+    def _list(self, folder: str, since: DataVersion) -> Iterator["ObjectMeta"]:
+        """Yield a folder's objects that have at least this version, the oldest first."""
         with self._translate_errors():
-            return self._store.list("snapshots", offset=offset).collect()
+            for page in self._store.list(folder, offset=f"{folder}/{_format(since)}"):
+                if page:
+                    self._has_seen_objects = True
+                yield from page
+            # obstore takes any well-formed XML, such as a web page, for a listing without further objects.
+            if not self._answers_like_s3():
+                raise self._error(Reason.NO_ANSWER, _NOT_S3)
+
+    def _answers_like_s3(self) -> bool:
+        """Return whether the server reports an error for a missing object. Raises obstore's other errors.
+
+        Amazon S3 responds with 403 instead of 404 if the permission to list is limited to a prefix. A gateway may
+        replace S3's error document with its own page, so that document is required only until objects were listed.
+        """
+        try:
+            self._store.get(_MISSING_OBJECT)
+        except (FileNotFoundError, PermissionDeniedError) as error:
+            return self._has_seen_objects or "<Code>" in str(error)
+        return False
 
     def _put(self, name: str, content: IO[bytes]) -> None:
         """Upload an object. Send checksums once the server has required them, as it does with Object Lock.
@@ -207,13 +239,15 @@ class Bucket:
         try:
             yield
         except (BaseError, FileNotFoundError) as error:
-            reason, detail = _explain(str(error))
-            place = f"{self.url} at {self._endpoint}"
-            if proxy := proxy_for(self._endpoint):
-                place += f", through the proxy {proxy}"
-                if reason is Reason.NO_ANSWER:
-                    detail += ". The proxy may need a NetworkPolicy: see docs/operations.md#behind-a-proxy"
-            raise OffsiteError(reason, f"{place}: {detail}") from error
+            raise self._error(*_explain(str(error))) from error
+
+    def _error(self, reason: Reason, detail: str) -> OffsiteError:
+        place = f"{self.url} at {self._endpoint}"
+        if proxy := proxy_for(self._endpoint):
+            place += f", through the proxy {proxy}"
+            if reason is Reason.NO_ANSWER:
+                detail += ". The proxy may need a NetworkPolicy: see docs/operations.md#behind-a-proxy"
+        return OffsiteError(reason, f"{place}: {detail}")
 
 
 def _explain(error: str) -> tuple[Reason, str]:
@@ -221,6 +255,8 @@ def _explain(error: str) -> tuple[Reason, str]:
     status = re.search(r"status code: ([0-9]{3}[^:\n]*)", error)
     if "redirect without LOCATION" in error:  # Amazon S3's 301, whose status and body obstore omits
         return Reason.REFUSED, "it is in another region. Correct offsiteRegion, and offsiteEndpoint if that is set"
+    if re.search("invalid (list|multipart) response|Header missing from response", error):
+        return Reason.NO_ANSWER, _NOT_S3
     if status is None:
         # The last of the nested errors is the cause, such as "Connection refused".
         causes = re.findall(r'(?:message|error): "(.+)"|(TimedOut|InvalidCertificate\(\s*\w+)', error)
