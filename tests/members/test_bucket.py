@@ -69,6 +69,35 @@ def test_host_may_begin_with_bucket_name(garage, monkeypatch, domain):
     assert [each["path"].partition("/")[0] for each in objects.list().collect()] == ["journal", "snapshots"]
 
 
+@pytest.mark.parametrize(
+    ("responses", "message"),
+    [
+        ([(403, ACCESS_DENIED)], "^the bucket refuses a request: .* s3:GetObject for numbers/numbers, and s3:List"),
+        ([(403, b"<Error><Code>InvalidAccessKeyId</Code></Error>")], "^the keys are refused"),
+        ([(404, b"<Error><Code>NoSuchKey</Code></Error>"), (403, ACCESS_DENIED)], "^the keys are refused"),
+    ],
+    ids=["detection is denied", "wrong key", "listing is denied"],
+)
+def test_denied_virtual_host_detection_names_the_permission(no_aws, monkeypatch, responses, message):
+    with server_with(*responses) as url:
+        monkeypatch.setenv("HTTP_PROXY", url)  # so that the host name needs no DNS
+        with pytest.raises(OffsiteError, match=message):
+            bucket_behind(f"http://{BUCKET}.s3.test", ANY_KEY).snapshots(BEGINNING)
+
+
+@pytest.mark.parametrize(
+    ("call", "permission"),
+    [
+        (lambda bucket: bucket.snapshots(BEGINNING), "s3:ListBucket"),
+        (lambda bucket: list(bucket.read(SNAPSHOT)), "s3:GetObject"),
+        (lambda bucket: bucket.add_piece(DataVersion(1, 1), 1, b"lines"), "s3:PutObject"),
+    ],
+)
+def test_denied_request_names_its_permission(no_aws, call, permission):
+    with server_with((403, ACCESS_DENIED)) as url, pytest.raises(OffsiteError, match=f"the permission {permission}"):
+        call(bucket_behind(url, ANY_KEY))
+
+
 def test_redirect_to_another_region_names_the_setting(garage):
     """Amazon S3 sends this redirect without a Location header."""
     with (

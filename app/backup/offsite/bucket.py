@@ -104,13 +104,13 @@ class Bucket:
         self.url = settings.offsite_url
         self._endpoint = settings.offsite_endpoint or f"https://s3.{settings.offsite_region}.amazonaws.com"
         self._owner = settings.offsite_owner
-        bucket, _, prefix = self.url.removeprefix("s3://").partition("/")
+        self._name, _, prefix = self.url.removeprefix("s3://").partition("/")
         options: ClientConfig = {"allow_http": True, "read_timeout": _READ_TIMEOUT, "timeout": _REQUEST_TIMEOUT}
         if settings.offsite_authority:
             options["root_certificate"] = settings.offsite_authority
         self._new_store = partial(
             S3Store,
-            bucket,
+            self._name,
             prefix=prefix or None,
             endpoint=self._endpoint,
             region=settings.offsite_region,
@@ -119,7 +119,7 @@ class Bucket:
             client_options=options,
             retry_config={"max_retries": 1},  # the backup service retries on its own, and logs the reason
         )
-        self._may_be_virtual_host = self._endpoint.lower().partition("://")[2].startswith(f"{bucket}.")
+        self._may_be_virtual_host = self._endpoint.lower().partition("://")[2].startswith(f"{self._name}.")
         self._has_seen_objects = False
         self._create_stores(is_virtual_host=False)
 
@@ -156,7 +156,7 @@ class Bucket:
 
     def read(self, name: str) -> Iterator[bytes]:
         """Yield an object's content in blocks."""
-        with self._translate_errors():
+        with self._translate_errors("s3:GetObject"):
             response = self._store.get(name)
             # A web page would pass for a damaged object, which a restore skips.
             if response.attributes.get("Content-Type", "").startswith("text/html"):
@@ -186,17 +186,21 @@ class Bucket:
         The host name is no proof, as the bucket `minio` at minio.example.com shows, and a wrong guess would make the
         bucket seem empty. But only a virtual host takes the path /BUCKET for an object, and responds with NoSuchKey.
         """
+        is_detecting = self._may_be_virtual_host
         try:
-            return [*self._list("snapshots", since)]
+            listed = [*self._list("snapshots", since)]
         except OffsiteError as error:
-            if not self._may_be_virtual_host or "NoSuchKey" not in str(error):
+            if not is_detecting or "NoSuchKey" not in str(error):
                 raise
-        self._create_stores(is_virtual_host=True)
-        return [*self._list("snapshots", since)]
+            self._create_stores(is_virtual_host=True)
+            self._may_be_virtual_host = False
+            return [*self._list("snapshots", since)]
+        self._may_be_virtual_host = False
+        return listed
 
     def _list(self, folder: str, since: DataVersion) -> Iterator["ObjectMeta"]:
         """Yield a folder's objects that have at least this version, the oldest first."""
-        with self._translate_errors():
+        with self._translate_errors("s3:ListBucket"):
             for page in self._store.list(folder, offset=f"{folder}/{_format(since)}"):
                 if page:
                     self._has_seen_objects = True
@@ -224,7 +228,7 @@ class Bucket:
         """
         store = self._store
         try:
-            with self._translate_errors():
+            with self._translate_errors("s3:PutObject"):
                 store.put(name, content, max_concurrency=_CONCURRENT_PARTS)
         except OffsiteError as error:
             if store is self._store_with_checksums or not re.search("checksum|Content-MD5", str(error), re.IGNORECASE):
@@ -234,12 +238,30 @@ class Bucket:
             self._put(name, content)
 
     @contextmanager
-    def _translate_errors(self) -> Iterator[None]:
-        """Convert obstore's errors to OffsiteError. The server's response is available only in their message text."""
+    def _translate_errors(self, permission: str) -> Iterator[None]:
+        """Convert obstore's errors to OffsiteError. The server's response is available only in their message text.
+
+        `permission` is the one that the block's requests need.
+        """
         try:
             yield
         except (BaseError, FileNotFoundError) as error:
-            raise self._error(*_explain(str(error))) from error
+            raise self._explain(str(error), permission) from error
+
+    def _explain(self, error: str, permission: str) -> OffsiteError:
+        _, detail = _summarize(error)
+        if self._may_be_virtual_host and "AccessDenied" in detail:
+            return self._error(
+                Reason.REFUSED,
+                f"{detail}. To find out whether offsiteEndpoint is a virtual host, the backup service requests an "
+                f"object outside its prefix. That needs s3:GetObject for {self._name}/{self._name}, and s3:ListBucket "
+                "without a condition on the prefix. Grant these permissions, or use an offsiteEndpoint that does not "
+                "begin with the bucket's name",
+            )
+        denial_advice = f"Check offsiteAccessKeyId, offsiteSecretAccessKey, and the permission {permission}"
+        if permission == "s3:PutObject":
+            denial_advice += ". The bucket's policy may require offsiteEncryption, too"
+        return self._error(*_classify(error, denial_advice))
 
     def _error(self, reason: Reason, detail: str) -> OffsiteError:
         place = f"{self.url} at {self._endpoint}"
@@ -250,35 +272,38 @@ class Bucket:
         return OffsiteError(reason, f"{place}: {detail}")
 
 
-def _explain(error: str) -> tuple[Reason, str]:
-    """Return the reason for an obstore error, and the message from the server or the network layer."""
+def _summarize(error: str) -> tuple[str, str]:
+    """Return an obstore error's HTTP status, or "" if it has none, and the message from the server or the network."""
     status = re.search(r"status code: ([0-9]{3}[^:\n]*)", error)
+    if status is None:
+        # The last of the nested errors is the cause, such as "Connection refused".
+        causes = re.findall(r'(?:message|error): "(.+)"|(TimedOut|InvalidCertificate\(\s*\w+)', error)
+        return "", " ".join("".join(causes[-1]).split()) if causes else error.partition("\n")[0]
+    answer = [match[1] for tag in ("Code", "Message") if (match := re.search(f"<{tag}>(.*?)</{tag}>", error))]
+    return status[1], ", ".join([status[1], *answer]).rstrip(".")
+
+
+def _classify(error: str, denial_advice: str) -> tuple[Reason, str]:
+    """Return the reason for an obstore error, and its summary with advice."""
+    status, detail = _summarize(error)
     if "redirect without LOCATION" in error:  # Amazon S3's 301, whose status and body obstore omits
         return Reason.REFUSED, "it is in another region. Correct offsiteRegion, and offsiteEndpoint if that is set"
     if re.search("invalid (list|multipart) response|Header missing from response", error):
         return Reason.NO_ANSWER, _NOT_S3
-    if status is None:
-        # The last of the nested errors is the cause, such as "Connection refused".
-        causes = re.findall(r'(?:message|error): "(.+)"|(TimedOut|InvalidCertificate\(\s*\w+)', error)
-        cause = " ".join("".join(causes[-1]).split()) if causes else error.partition("\n")[0]
+    if not status:
         hint = ". If the server's certificate is from a private CA, set offsiteAuthority"
-        return Reason.NO_ANSWER, cause + hint if "UnknownIssuer" in cause else cause
-    answer = [match[1] for tag in ("Code", "Message") if (match := re.search(f"<{tag}>(.*?)</{tag}>", error))]
-    detail = ", ".join([status[1], *answer]).rstrip(".")
+        return Reason.NO_ANSWER, detail + hint if "UnknownIssuer" in detail else detail
     if "NoSuchBucket" in detail:
         return Reason.NO_BUCKET, f"{detail}. Create it, or correct offsiteUrl"
     # There is no standard error code for a full bucket. Garage returns 403, Ceph returns QuotaExceeded, and MinIO
     # returns XMinioStorageFull.
     if re.search("quota|StorageFull", detail, re.IGNORECASE):
         return Reason.FULL, detail
-    if status[1].startswith(("401", "403")):
-        return Reason.KEYS, (
-            f"{detail}. Check offsiteAccessKeyId, offsiteSecretAccessKey, and the key's permissions. If only uploads "
-            "are denied, the bucket's policy may require offsiteEncryption"
-        )
-    if status[1].startswith("413"):
+    if status.startswith(("401", "403")):
+        return Reason.KEYS, f"{detail}. {denial_advice}"
+    if status.startswith("413"):
         return Reason.REFUSED, f"{detail}. Configure the server, or its proxy, to accept requests of 6 MiB"
-    if status[1].startswith("5"):
+    if status.startswith("5"):
         return Reason.NO_ANSWER, detail
     return Reason.REFUSED, f"{detail}. Check offsiteRegion and offsiteEndpoint"
 
