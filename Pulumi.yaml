@@ -69,6 +69,7 @@ config:
   offsiteEncryption: {type: string, default: ""}
   offsiteAccessKeyId: {type: string, default: ""}
   offsiteSecretAccessKey: {type: string, default: ""}
+  offsiteServiceAccount: {type: string, default: ""}
   offsiteFormerOwner: {type: string, default: ""}
   offsiteReadOnly: {type: string, default: "false"}
   backupCpuRequest: {type: string, default: 40m}

@@ -66,7 +66,7 @@ def _probes(workload: Workload) -> Iterator[str]:
 
 
 def _no_account(workload: Workload) -> Iterator[str]:
-    """Only the controller's pods mount a service account token."""
+    """Only the controller's pods mount a token for the Kubernetes API."""
     if workload.pod.get("automountServiceAccountToken") is not False and workload.name != _CONTROLLER:
         yield "automountServiceAccountToken is not false"
 

@@ -37,6 +37,7 @@ CHANGES: Mapping[str, Mapping[str, str]] = {
         "offsiteAccessKeyId": "somebody",
         "offsiteSecretAccessKey": "hunter2",
     },
+    "offsite-identity": {"offsiteUrl": "s3://numbers/prod", "offsiteServiceAccount": "bucket-writer"},
     "clients": {"clients": json.dumps({"shop": {"tokens": [_DIGEST], "count": ["orders", "tickets-*"]}})},
     "cluster-ip": {"serviceType": "ClusterIP"},
     "load-balancer": {

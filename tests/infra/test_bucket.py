@@ -15,9 +15,10 @@ from ha_counter.resources.network_policies import _bucket_egress
 from tests.app.identities import Identities
 from tests.infra.component import REQUIRED, problems_of, run_with
 from tests.infra.configs import config_run, dev_config
-from tests.infra.program_run import SECRET, readable_inputs, run_program
+from tests.infra.program_run import DEPLOYMENT, SECRET, readable_inputs, run_program
 
 BUCKET = {"offsite_url": "s3://numbers/prod", "offsite_access_key_id": "me", "offsite_secret_access_key": "sesame"}
+IDENTITY = {"offsite_url": "s3://numbers/prod", "offsite_service_account": "writer"}
 GOVCLOUD_KEY = "arn:aws-us-gov:kms:us-gov-west-1:111122223333:key/mrk-0a1b2c3d"
 
 
@@ -72,10 +73,12 @@ def test_pasted_values_are_normalized(name, typed, meant):
         (
             {"offsite_access_key_id": "", "offsite_secret_access_key": " "},
             [
-                "offsiteAccessKeyId is not set: it must be the ID of an access key for the bucket. Workload identities",
+                "offsiteAccessKeyId is not set: it must be the ID of an access key for the bucket. On EKS",
                 "offsiteSecretAccessKey is not set",
             ],
         ),
+        ({"offsite_service_account": "shop/Writer"}, ["offsiteServiceAccount is 'shop/Writer': it must be the name"]),
+        ({"offsite_service_account": "writer", "offsite_access_key_id": ""}, ["offsiteAccessKeyId is not set"]),
         ({"snapshot_volume": "none"}, ["snapshotVolume is 'none': it must be server or export or claim"]),
     ],
 )
@@ -111,8 +114,42 @@ def test_access_keys_are_only_in_secret():
     assert [text for text in ("somebody", "hunter2", *encoded) if text in in_the_open] == []
 
 
-def test_bucket_outputs_create_same_resources_as_values(tmp_path):
-    plain = {**BUCKET, "offsite_endpoint": "http://10.0.0.7:3900/", "offsite_region": "garage"}
+def test_service_account_replaces_key_without_api_access():
+    run = config_run("offsite-identity")
+
+    pod = run.find(DEPLOYMENT, "etcd-backup").inputs["spec"]["template"]["spec"]
+    variables = [each["name"] for each in pod["containers"][0]["env"] if each["name"].startswith(("OFFSITE", "AWS"))]
+    assert (pod["serviceAccountName"], pod["automountServiceAccountToken"]) == ("bucket-writer", False)
+    assert variables == ["OFFSITE_URL", "OFFSITE_OWNER"]
+    assert pod["securityContext"]["fsGroup"] == pod["securityContext"]["runAsGroup"]  # makes EKS's token readable
+    assert "offsite" not in [each.name for each in run.resources]
+
+
+AGENT = [("169.254.170.23/32", 80), ("fd00:ec2::23/128", 80)]
+HTTPS = [("0.0.0.0/0", 443), ("::/0", 443)]
+
+
+@pytest.mark.parametrize(
+    ("settings", "expected"),
+    [
+        (IDENTITY, [*HTTPS, *AGENT]),
+        (IDENTITY | {"offsite_endpoint": "https://10.0.0.7"}, [("10.0.0.7/32", 443), *HTTPS, *AGENT]),
+        (IDENTITY | BUCKET | {"offsite_endpoint": "https://10.0.0.7"}, [("10.0.0.7/32", 443)]),
+    ],
+    ids=["Amazon S3", "address", "access key"],
+)
+def test_identity_opens_only_sts_and_agent(settings, expected):
+    run = run_program(dev_config() | {config_key(name): value for name, value in settings.items()})
+
+    rules = run.find("kubernetes:networking.k8s.io/v1:NetworkPolicy", "backup").inputs["spec"]["egress"]
+    blocks = [(peer["ipBlock"], rule["ports"]) for rule in rules for peer in rule.get("to", []) if "ipBlock" in peer]
+    assert [(block["cidr"], port["port"]) for block, ports in blocks for port in ports] == expected
+    assert all("169.254.0.0/16" in block["except"] for block, _ in blocks if block["cidr"] == "0.0.0.0/0")
+
+
+@pytest.mark.parametrize("bucket", [BUCKET, IDENTITY], ids=["access key", "ServiceAccount"])
+def test_bucket_outputs_create_same_resources_as_values(tmp_path, bucket):
+    plain = {**bucket, "offsite_endpoint": "http://10.0.0.7:3900/", "offsite_region": "garage"}
     outputs = f"{{key: pulumi.Output.from_input(value) for key, value in {plain}.items()}}"
 
     made = [
@@ -129,9 +166,10 @@ def test_bucket_outputs_create_same_resources_as_values(tmp_path):
     [
         ('{"offsite_url": pulumi.Output.from_input("s3://numbers")}', "offsiteAccessKeyId is not set"),
         (f'{BUCKET} | {{"offsite_access_key_id": pulumi.Output.secret("")}}', "offsiteAccessKeyId is an Output with"),
+        (f'{IDENTITY} | {{"offsite_service_account": pulumi.Output.from_input("")}}', "offsiteServiceAccount is an"),
     ],
 )
-def test_access_keys_are_required_with_outputs(tmp_path, args, message):
+def test_credentials_are_required_with_outputs(tmp_path, args, message):
     with pytest.raises(CommandError, match=message):
         run_with(f'HaCounter("mine", ARGS | {args})', tmp_path)
 

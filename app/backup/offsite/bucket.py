@@ -25,7 +25,7 @@ from obstore.store import S3Store
 
 from backup.offsite.proxy import proxy_for
 from backup.problems import SnapshotError
-from backup.settings import Settings
+from backup.settings import Settings, bucket_credentials
 from backup.snapshots import Snapshot
 from member.messages import DataVersion
 
@@ -108,14 +108,14 @@ class Bucket:
         options: ClientConfig = {"allow_http": True, "read_timeout": _READ_TIMEOUT, "timeout": _REQUEST_TIMEOUT}
         if settings.offsite_authority:
             options["root_certificate"] = settings.offsite_authority
+        credentials, self._issuer_url = bucket_credentials(settings)
         self._new_store = partial(
             S3Store,
             self._name,
             prefix=prefix or None,
             endpoint=self._endpoint,
             region=settings.offsite_region,
-            access_key_id=settings.offsite_access_key_id,
-            secret_access_key=settings.offsite_secret_access_key,
+            config=credentials,
             client_options=options,
             retry_config={"max_retries": 1},  # the backup service retries on its own, and logs the reason
         )
@@ -249,6 +249,9 @@ class Bucket:
             raise self._explain(str(error), permission) from error
 
     def _explain(self, error: str, permission: str) -> OffsiteError:
+        # obstore redacts the URL of STS, because it contains the token.
+        if self._issuer_url and re.search(f"POST REDACTED|GET {re.escape(self._issuer_url)} |token file", error):
+            return self._identity_error(error)
         _, detail = _summarize(error)
         if self._may_be_virtual_host and "AccessDenied" in detail:
             return self._error(
@@ -258,10 +261,22 @@ class Bucket:
                 "without a condition on the prefix. Grant these permissions, or use an offsiteEndpoint that does not "
                 "begin with the bucket's name",
             )
-        denial_advice = f"Check offsiteAccessKeyId, offsiteSecretAccessKey, and the permission {permission}"
+        source = "offsiteServiceAccount's role" if self._issuer_url else "offsiteAccessKeyId, offsiteSecretAccessKey"
+        denial_advice = f"Check {source}, and the permission {permission}"
         if permission == "s3:PutObject":
             denial_advice += ". The bucket's policy may require offsiteEncryption, too"
         return self._error(*_classify(error, denial_advice))
+
+    def _identity_error(self, error: str) -> OffsiteError:
+        """Return the error for a failure to get credentials from STS, or from the EKS Pod Identity Agent."""
+        status, detail = _summarize(error)
+        if detail == status:  # the agent's errors are plain text
+            detail += "".join(re.findall(r"status code: [^:\n]*(: .{1,300})", error)[:1]).rstrip(".")
+        place = f"{self.url}: no credentials from {self._issuer_url}"
+        if proxy := proxy_for(self._issuer_url):
+            place += f", through the proxy {proxy}"
+        reason = Reason.KEYS if status.startswith("4") else Reason.NO_ANSWER
+        return OffsiteError(reason, f"{place}: {detail}. See docs/durability.md#without-an-access-key")
 
     def _error(self, reason: Reason, detail: str) -> OffsiteError:
         place = f"{self.url} at {self._endpoint}"

@@ -89,6 +89,7 @@ class HaCounterArgs(TypedDict, total=False):
     offsite_encryption: Input[str]
     offsite_access_key_id: Input[str]
     offsite_secret_access_key: Input[str]
+    offsite_service_account: Input[str]
     offsite_former_owner: Input[str]
     offsite_read_only: Input[bool]
     backup_cpu_request: Input[str]

@@ -36,15 +36,15 @@ def required_keys(texts: Mapping[str, str]) -> Iterator[str]:
 def required_bucket_keys(texts: Mapping[str, str], outputs: Iterable[str]) -> Sequence[str]:
     """Return the keys that a bucket needs, if any of its settings is given.
 
-    Access keys are required, because without them the backup service's S3 client would request the node's credentials
-    from the metadata service.
+    It needs either both parts of an access key, or a ServiceAccount.
     """
-    given = [*outputs, *(key for key, text in texts.items() if text not in ("", "false") and key in KEYS)]
-    return (
-        ("offsiteUrl", "offsiteAccessKeyId", "offsiteSecretAccessKey")
-        if any(key.startswith("offsite") for key in given)
-        else ()
-    )
+    given = {*outputs, *(key for key, text in texts.items() if text not in ("", "false") and key in KEYS)}
+    if not any(key.startswith("offsite") for key in given):
+        return ()
+    access_key = ("offsiteAccessKeyId", "offsiteSecretAccessKey")
+    if "offsiteServiceAccount" in given and given.isdisjoint(access_key):
+        return "offsiteUrl", "offsiteServiceAccount"
+    return "offsiteUrl", *access_key
 
 
 def _bucket_without_backup(texts: Mapping[str, str], required: Sequence[str]) -> Iterator[str]:

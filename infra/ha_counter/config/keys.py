@@ -58,7 +58,6 @@ _STORAGE_CLASS = matching('the name of a StorageClass, or "" for the cluster\'s 
 
 _MEMBERS_VOLUMES = "Kubernetes does not change the class of a volume"
 _SNAPSHOT_VOLUME = "the snapshot volume is created only once"
-_NO_IDENTITIES = "Workload identities are not supported"
 
 KEYS = {
     "context": Key(
@@ -190,10 +189,14 @@ KEYS = {
         )
     ),
     "offsiteAccessKeyId": Key(
-        matching(f"the ID of an access key for the bucket. {_NO_IDENTITIES}", r"[!-~]*"), is_secret=True
+        matching(
+            "the ID of an access key for the bucket. On EKS, offsiteServiceAccount can replace the key", r"[!-~]*"
+        ),
+        is_secret=True,
     ),
-    "offsiteSecretAccessKey": Key(
-        matching(f"the secret of that access key, without spaces. {_NO_IDENTITIES}", r"[!-~]*"), is_secret=True
+    "offsiteSecretAccessKey": Key(matching("the secret of that access key, without spaces", r"[!-~]*"), is_secret=True),
+    "offsiteServiceAccount": Key(
+        matching('the name of a ServiceAccount in the namespace, or "" with an access key', f"|{HOST}")
     ),
     "offsiteFormerOwner": Key(
         matching('PROJECT/STACK, like "ha-counter/prod", or ""', r"|[\w.-]+/[\w.-]+"),

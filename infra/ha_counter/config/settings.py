@@ -71,6 +71,7 @@ class Settings(TypedDict):
     offsite_encryption: str
     offsite_access_key_id: str
     offsite_secret_access_key: str
+    offsite_service_account: str
     offsite_former_owner: str
     offsite_read_only: bool
     backup_cpu_request: str

@@ -45,7 +45,7 @@ class Backup(pulumi.ComponentResource):
         """`claim` is the name of the snapshot volume's PersistentVolumeClaim."""
         super().__init__("ha-counter:index:Backup", "backup", None, shared.opts)
         self.url = shared.url(Workload.BACKUP, _PORTS["http"])
-        access_keys = _make_access_keys(shared, self) if shared.settings["offsite_url"] else None
+        access_keys = _make_access_keys(shared, self) if shared.settings["offsite_access_key_id"] else None
         deployment = apps.Deployment(
             Workload.BACKUP,
             metadata=shared.metadata(_LABELS, Workload.BACKUP, AWAIT_ROLLOUT),
@@ -103,10 +103,7 @@ def _make_access_keys(shared: SharedArgs, parent: pulumi.Resource) -> core.Secre
     )
 
 
-def _bucket_variables(settings: Settings, access_keys: core.Secret) -> dict[str, str | core.EnvVarSourceArgs]:
-    def from_secret(key: str) -> core.EnvVarSourceArgs:
-        return core.EnvVarSourceArgs(secret_key_ref=core.SecretKeySelectorArgs(name=access_keys.metadata.name, key=key))
-
+def _bucket_variables(settings: Settings) -> dict[str, str]:
     encryption = settings["offsite_encryption"]
     kms_key = encryption if encryption.startswith("arn:") else ""
     texts = {
@@ -121,8 +118,14 @@ def _bucket_variables(settings: Settings, access_keys: core.Secret) -> dict[str,
         "OFFSITE_FORMER_OWNER": settings["offsite_former_owner"],
         "OFFSITE_READ_ONLY": "true" if settings["offsite_read_only"] else "",
     }
+    return {name: text for name, text in texts.items() if text}
+
+
+def _access_key_variables(access_keys: core.Secret) -> dict[str, core.EnvVarSourceArgs]:
+    def from_secret(key: str) -> core.EnvVarSourceArgs:
+        return core.EnvVarSourceArgs(secret_key_ref=core.SecretKeySelectorArgs(name=access_keys.metadata.name, key=key))
+
     return {
-        **{name: text for name, text in texts.items() if text},
         "OFFSITE_ACCESS_KEY_ID": from_secret("access-key-id"),
         "OFFSITE_SECRET_ACCESS_KEY": from_secret("secret-access-key"),
     }
@@ -161,7 +164,8 @@ def _pods(
             # These two are for the temporary etcd process that opens an uploaded snapshot or creates an export.
             "GOMAXPROCS": env_from_cpu_limit(),
             "GOMEMLIMIT": str(in_bytes(shared.settings["backup_memory_limit"]) * 6 // 10),
-            **(_bucket_variables(shared.settings, access_keys) if access_keys else {}),
+            **(_bucket_variables(shared.settings) if shared.settings["offsite_url"] else {}),
+            **(_access_key_variables(access_keys) if access_keys else {}),
         },
         mounts={"snapshots": "/snapshots"},
         volumes=[core.VolumeArgs(name="snapshots", persistent_volume_claim=snapshots)],
@@ -177,4 +181,7 @@ def _pods(
         liveness=tcp_probe(),
         grace_seconds=30,
         has_fast_failover=True,
+        # EKS adds its own token volume, so the pod needs no token for the Kubernetes API. The name is always set,
+        # because Kubernetes keeps a name that is removed (https://github.com/kubernetes/kubernetes/issues/72519).
+        service_account=shared.settings["offsite_service_account"] or "default",
     )

@@ -40,6 +40,9 @@ _ALL_BUT_METADATA = {
     "::/0": ["fe80::/10", "fd00:ec2::/32", "fd20:ce::254/128"],
 }
 
+# The EKS Pod Identity Agent's addresses on each node. Source: configuration/config.go of aws/eks-pod-identity-agent.
+_POD_IDENTITY_AGENT = ("169.254.170.23/32", "fd00:ec2::23/128")
+
 
 class NetworkPolicies(pulumi.ComponentResource):
     """The NetworkPolicies, which only some network plugins enforce.
@@ -104,6 +107,8 @@ def _egress(
         rules.append(networking.NetworkPolicyEgressRuleArgs(ports=_ports(443, 6443, 8443, 16443)))
     if workload is Workload.BACKUP and shared.settings["offsite_url"]:
         rules += _bucket_egress(parse_endpoint(shared.settings["offsite_endpoint"]))
+        if shared.settings["offsite_service_account"] and not shared.settings["offsite_access_key_id"]:
+            rules += [rule for rule in _identity_egress() if rule not in rules]
     return rules
 
 
@@ -117,6 +122,14 @@ def _bucket_egress(server: BucketServer) -> list[networking.NetworkPolicyEgressR
     if server.host.count(".") == 1:  # it may also be SERVICE.NAMESPACE
         rules.append(_to_service_in(server.host.partition(".")[2]))
     return rules
+
+
+def _identity_egress() -> list[networking.NetworkPolicyEgressRuleArgs]:
+    """Return the egress rules for IRSA, which calls STS by its host name, and for EKS Pod Identity.
+
+    Both are needed, because a ServiceAccount's name doesn't tell which kind it uses.
+    """
+    return [_to_networks(_ALL_BUT_METADATA, 443), _to_networks({address: [] for address in _POD_IDENTITY_AGENT}, 80)]
 
 
 def _to_networks(exceptions: dict[str, list[str]], port: int) -> networking.NetworkPolicyEgressRuleArgs:

@@ -79,7 +79,7 @@ def pod_template(
     scratch_request: int = 0,  # bytes of ephemeral storage to request for `scratch`
     spread: Spread | None = None,
     has_fast_failover: bool = False,
-    service_account: pulumi.Input[str] | None = None,  # if None, pods have no Kubernetes API access
+    service_account: pulumi.Input[str] | None = None,  # only the controller gets its token for the Kubernetes API
     security: core.PodSecurityContextArgs = RESTRICTED,
     capabilities: Sequence[str] = (),  # Linux capabilities that the container keeps
 ) -> core.PodTemplateSpecArgs:
@@ -167,7 +167,7 @@ def pod_template(
             priority_class_name=shared.settings["priority_class_name"] or None,
             security_context=security,
             service_account_name=service_account,
-            automount_service_account_token=service_account is not None,
+            automount_service_account_token=workload is Workload.CONTROLLER,
             # Otherwise every Service in the namespace adds variables like ETCD_PORT, which programs mistake for their
             # own settings.
             enable_service_links=False,
