@@ -162,9 +162,14 @@ $(if $(shell $(PYTHON) -I maintenance/venv_check.py 2>/dev/null | grep -x outdat
 
 # Makes the checkout importable, as an editable install does. The paths are relative, so a second checkout whose .venv
 # is a symlink to this one imports its own code.
+IMPORT_PATHS := $(addprefix ../../../../,. app infra)
 .venv/importable: .venv/bin/python
-	@for packages in .venv/lib/python*/site-packages; do printf '../../../../%s\n' . app infra > "$$packages/checkout.pth"; done
+	@for packages in .venv/lib/python*/site-packages; do printf '%s\n' $(IMPORT_PATHS) > "$$packages/checkout.pth"; done
 	@touch $@
+
+# Write the paths again if another release has written other ones.
+WRITTEN_PATHS := $(shell cat .venv/lib/python*/site-packages/checkout.pth 2>/dev/null)
+$(if $(filter-out $(WRITTEN_PATHS),$(IMPORT_PATHS)),$(eval .PHONY: .venv/importable))
 
 # Print to stderr, because users redirect the stdout of other targets. `--no-user` overrides `user = true` in pip.conf.
 INSTALL_WITH_PIP = echo 'installing Python packages into .venv' >&2; $(PYTHON) -m pip install >&2 --quiet --disable-pip-version-check --no-user

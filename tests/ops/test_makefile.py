@@ -40,6 +40,20 @@ def test_checkout_with_linked_venv_imports_own_code(tmp_path):
     assert output.decode().splitlines() == [*map(str, files)]
 
 
+def test_import_paths_of_another_release_are_replaced(tmp_path):
+    link_makefile(tmp_path)
+    subprocess.run(["python3", "-m", "venv", "--without-pip", ".venv"], cwd=tmp_path, check=True)
+    [packages] = tmp_path.glob(".venv/lib/*/site-packages")
+    (packages / "checkout.pth").write_text("../../../../elsewhere\n")
+    (tmp_path / ".venv/importable").touch()
+
+    subprocess.run(["make", ".venv/importable"], cwd=tmp_path, check=True)
+
+    finds_checkout = "from importlib.util import find_spec; assert find_spec('maintenance')"
+    subprocess.run([tmp_path / ".venv/bin/python", "-I", "-c", finds_checkout], check=True)
+    subprocess.run(["make", "--question", ".venv/importable"], cwd=tmp_path, check=True)
+
+
 def test_only_package_index_variables_are_inherited(tmp_path):
     foreign = "PIP_USER PIP_TARGET PYTHONHOME PYTHONPATH PYTHONSAFEPATH PYTHONDONTWRITEBYTECODE UV_PYTHON ETCD_NAME"
     index = (
