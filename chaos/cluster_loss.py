@@ -3,7 +3,6 @@
 import json
 import random
 import signal
-import sys
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
@@ -14,7 +13,7 @@ from pathlib import Path
 from chaos import processes
 from chaos.clients import incrementing
 from chaos.history import Answer, answered
-from chaos.system import Bucket, System, copy_project
+from chaos.system import Bucket, System, copy_project, python_of
 from local.garage import BUCKET, REGION, running_garage
 from tools import commands
 from tools.waiting import TIMEOUT, wait_for
@@ -60,7 +59,7 @@ def with_bucket(system: System) -> Iterator[System]:
 def _deploy(system: System, project: Path) -> None:
     """Do what `make up` does in a project's folder."""
     options = f"--cluster={system.layout.name}", f"--stack={system.target.config.stack}"
-    commands.run([sys.executable, "-m", "ops.stack", "up", *options], cwd=project)
+    commands.run([python_of(project), "-m", "ops.stack", "up", *options], cwd=project)
 
 
 def _wait_for_copy(system: System) -> None:

@@ -3,7 +3,6 @@
 import json
 import os
 import shutil
-import sys
 import tempfile
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -222,6 +221,11 @@ def copy_project(project: Path, copy: Path, stack: str, settings: Mapping[str, s
     return copy
 
 
+def python_of(project: Path) -> str:
+    """Return the Python that imports a project's own code, which in turn reads that project's stacks."""
+    return str(project / ".venv/bin/python")
+
+
 def _run_stack_command(project: Path, cluster: str, command: str, *options: str) -> None:
-    arguments = [sys.executable, "-m", "ops.stack", command, f"--cluster={cluster}", "--stack=bench", *options]
+    arguments = [python_of(project), "-m", "ops.stack", command, f"--cluster={cluster}", "--stack=bench", *options]
     commands.run_interactive(arguments, f"`{' '.join(arguments[1:])}` failed; see above", cwd=project)
