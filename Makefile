@@ -1,7 +1,7 @@
 # The commands for a checkout. docs/make.md explains the variables STACK, CONTEXT, CLUSTER and ENGINE.
 PYTHON := .venv/bin/python
 
-include maintenance/arguments.mk
+include dev/maintenance/arguments.mk
 
 help: ## show this list
 	@grep -E '^[a-z0-9-]+:.*## ' Makefile | awk -F ':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
@@ -153,7 +153,7 @@ AGREED := $(if $(filter 1 yes,$(YES)),--yes)
 .DELETE_ON_ERROR:
 
 # Recreate .venv after Python was upgraded or the checkout was moved.
-$(if $(shell $(PYTHON) -I maintenance/venv_check.py 2>/dev/null | grep -x outdated),$(eval .PHONY: .venv/bin/python))
+$(if $(shell $(PYTHON) -I dev/maintenance/venv_check.py 2>/dev/null | grep -x outdated),$(eval .PHONY: .venv/bin/python))
 
 .venv/bin/python:
 	@python3 -c 'import sys; sys.version_info >= (3, 11) or sys.exit("Python 3.11 or later is needed; python3 is " + sys.version)'
@@ -162,7 +162,7 @@ $(if $(shell $(PYTHON) -I maintenance/venv_check.py 2>/dev/null | grep -x outdat
 
 # Makes the checkout importable, as an editable install does. The paths are relative, so a second checkout whose .venv
 # is a symlink to this one imports its own code.
-IMPORT_PATHS := $(addprefix ../../../../,. app infra)
+IMPORT_PATHS := $(addprefix ../../../../,. app infra dev)
 .venv/importable: .venv/bin/python
 	@for packages in .venv/lib/python*/site-packages; do printf '%s\n' $(IMPORT_PATHS) > "$$packages/checkout.pth"; done
 	@touch $@

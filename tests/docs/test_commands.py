@@ -19,9 +19,9 @@ def test_pages_name_only_what_exists():
 
 
 def test_missing_names_are_found():
-    lines = ["$ make fly WINGS=2", "python -m local.wings up", "ops/wings.py", "make lint       # make a cup of tea"]
+    lines = ["$ make fly WINGS=2", "python -m local.wings up", "dev/wings.py", "make lint       # make a cup of tea"]
 
-    assert missing(lines) == ["make fly", "WINGS=", "python -m local.wings", "ops/wings.py"]
+    assert missing(lines) == ["make fly", "WINGS=", "python -m local.wings", "dev/wings.py"]
 
 
 def test_all_targets_are_phony():

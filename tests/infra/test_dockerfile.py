@@ -61,7 +61,7 @@ def test_arguments_name_all_base_images():
 
 def test_base_images_are_named_only_in_dockerfile():
     names = "|".join(re.escape(image.partition(":")[0]) for image in BASES.values())
-    folders = ("app", "bench", "chaos", "docs", "infra", "local", "ops", "tools", "tour")
+    folders = ("app", "dev", "docs", "infra", "tools")
     files = [*ROOT.iterdir(), *(file for folder in folders for file in (ROOT / folder).rglob("*"))]
     readable = [file for file in files if file.suffix in {".py", ".md", ".yaml", ".toml"}]
 

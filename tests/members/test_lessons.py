@@ -1,4 +1,4 @@
-"""The small counters in lessons/, used as docs/from-a-simple-counter.md says. Each must fail as that page says."""
+"""The small counters in dev/lessons/, used as docs/from-a-simple-counter.md says. Each must fail as that page says."""
 
 import os
 import queue
@@ -67,7 +67,7 @@ class Terminal:
 @contextmanager
 def checkout(folder, programs):
     """Run `make run` during the block, in a folder that looks like this repository."""
-    for name in ("app", "infra", "lessons", "tools"):
+    for name in ("app", "dev", "infra", "tools"):
         (folder / name).symlink_to(ROOT / name)
     (folder / ".venv").symlink_to(sys.prefix)
     (folder / ".run").mkdir()
@@ -148,7 +148,7 @@ def test_member_without_its_data_cannot_rejoin(tmp_path, programs):
 
 
 def test_page_shows_the_code_of_the_lessons():
-    code = "".join(file.read_text() for file in (ROOT / "lessons").glob("*.py"))
+    code = "".join(file.read_text() for file in (ROOT / "dev/lessons").glob("*.py"))
     shown = re.findall(r"^```python\n(.*?)^```$", PAGE.read_text(), re.MULTILINE | re.DOTALL)
     assert shown
     assert [block for block in shown if block not in code] == []

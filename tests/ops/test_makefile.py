@@ -167,7 +167,7 @@ def test_pip_config_for_user_installs_is_overridden(tmp_path):
 
 
 def link_makefile(folder):
-    for name in ("Makefile", "maintenance", "tools"):
+    for name in ("Makefile", "dev", "tools"):
         (folder / name).symlink_to(MAKEFILE.with_name(name))
 
 

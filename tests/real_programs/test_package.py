@@ -50,7 +50,7 @@ def test_each_dependency_has_its_lowest_version(python):
 def test_product_works_with_lowest_versions(python, tests, real_environment):
     """The schema for other languages is left out, because infra/component has pinned versions."""
     pytest_command = [python, "-m", "pytest", "--quiet", "-pno:cacheprovider", "-k", "not component_schema"]
-    checkout = {"PYTHONPATH": os.pathsep.join(str(ROOT / folder) for folder in ("infra", "app", "."))}
+    checkout = {"PYTHONPATH": os.pathsep.join(str(ROOT / folder) for folder in ("infra", "app", "dev", "."))}
     subprocess.run([*pytest_command, *tests], cwd=ROOT, env=real_environment | checkout, check=True)
 
 

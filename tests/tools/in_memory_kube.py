@@ -1,4 +1,4 @@
-"""An in-memory fake of the Kubernetes API, as far as the commands and the deployment engine (ops/engine) use it."""
+"""An in-memory fake of the Kubernetes API, as far as the commands and the deployment engine (dev/ops/engine) use it."""
 
 import copy
 import itertools

@@ -19,7 +19,7 @@ from tools import files, locks
 from tools.folders import path_component, user_state_root
 
 PROJECT = "ha-counter"
-PROJECT_FOLDER = Path(__file__).parent.parent
+PROJECT_FOLDER = Path(__file__).parents[2]
 
 # Placeholder for a value that only the Pulumi CLI can read.
 ENCRYPTED = "[encrypted]"

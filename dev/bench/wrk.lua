@@ -1,4 +1,4 @@
--- The requests of bench/load.py. The first argument is the number of counters that NUMBER in the path stands for. With
+-- The requests of dev/bench/load.py. The first argument is the number of counters that NUMBER in the path stands for. With
 -- a second one, each request has an Idempotency-Key that begins with it. The last line of the output has the successful
 -- requests per second, the median and 99th percentile of the latency in milliseconds, and the number of errors.
 

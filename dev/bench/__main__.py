@@ -83,7 +83,7 @@ def main() -> int:
     parser.add_argument(
         "--name",
         default=f"{datetime.now():%Y-%m-%d-%H%M}",
-        help="name of the picture in bench/results; `report` is the committed one (default: date and time)",
+        help="name of the picture in dev/bench/results; `report` is the committed one (default: date and time)",
     )
     return parser.run(lambda arguments: _run(arguments.rounds, arguments.seconds, RESULTS / f"{arguments.name}.png"))
 

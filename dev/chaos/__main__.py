@@ -82,7 +82,7 @@ def main() -> int:
     parser.add_argument(
         "--name",
         default=f"{datetime.now():%Y-%m-%d-%H%M}",
-        help="name of the chart in chaos/results; `report` is the committed one (default: date and time)",
+        help="name of the chart in dev/chaos/results; `report` is the committed one (default: date and time)",
     )
     return parser.run(_run)
 

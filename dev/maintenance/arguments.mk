@@ -14,7 +14,7 @@ $(foreach name,$(COMMAND_LINE_VARIABLES),$(eval override $(name) := $$(value $(n
 # would then act on the default stack.
 quoted = '$(subst ','\'',$(1))'
 WORDS := $(foreach word,$(MAKECMDGOALS) $(addsuffix =,$(COMMAND_LINE_VARIABLES)),$(call quoted,$(word)))
-MISTAKES := $(if $(word 2,$(WORDS)),$(shell python3 -I maintenance/make_arguments.py Makefile $(MAKELEVEL) $(WORDS)))
+MISTAKES := $(if $(word 2,$(WORDS)),$(shell python3 -I dev/maintenance/make_arguments.py Makefile $(MAKELEVEL) $(WORDS)))
 # Reject an empty value, too. It usually comes from `STACK=$NAME` with NAME unset, and would select the default stack.
 ifneq ($(filter down destroy restore replace-member move-member tour,$(MAKECMDGOALS)),)
 MISTAKES += $(foreach name,STACK CONTEXT CLUSTER,$(if $(filter undefined,$(origin $(name)))$(strip $(value $(name))),,$(name) is empty: give it a value, or leave it out for the default.))

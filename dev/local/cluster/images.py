@@ -22,7 +22,7 @@ from tools import etcd_programs, files
 from tools.commands import run
 from tools.folders import cache_root
 
-DOCKERFILE = Path(__file__).parents[2] / "Dockerfile"
+DOCKERFILE = Path(__file__).parents[3] / "Dockerfile"
 PYTHON_PACKAGES = ("python3", "python3-pip", "ca-certificates")
 MADE_FROM = "ha-counter.made-from"
 

@@ -135,7 +135,7 @@ def _kubelet_config(layout: Layout, node: Node, pods: str) -> Path:
 def _program_folder(layout: Layout, node: Node) -> Path:
     """Return a folder of wrapper programs for the kubelet's PATH.
 
-    The wrapper for mount(8) mounts NFS with `local/nfs`, because the kernel may have no NFS client.
+    The wrapper for mount(8) mounts NFS with `dev/local/nfs`, because the kernel may have no NFS client.
     """
     # FUSE_LIBRARY_NAME is needed if FUSE 2 is installed, too. MALLOC_ARENA_MAX saves memory, because each malloc arena
     # holds on to the memory that its threads free.
