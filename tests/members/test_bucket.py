@@ -1,6 +1,7 @@
 """The bucket's client with a real S3 server. A proxy adds the requirements of other servers."""
 
 import secrets
+from functools import partial
 from itertools import chain, cycle, repeat
 from types import SimpleNamespace
 
@@ -61,10 +62,12 @@ def test_host_may_begin_with_bucket_name(garage, monkeypatch, domain):
     with bucket_proxy(garage.endpoint, with_object_lock) as url:
         monkeypatch.setenv("HTTP_PROXY", url)  # so that the host name needs no DNS
         monkeypatch.setenv("NO_PROXY", "127.0.0.1")
-        bucket = bucket_behind(f"http://{BUCKET}.{domain}", garage)
+        new_bucket = partial(bucket_behind, f"http://{BUCKET}.{domain}", garage)  # any method may be the first
 
-        assert [b"".join(bucket.read(stored.name)) for stored in bucket.snapshots(BEGINNING)] == [b"data"]
-        bucket.add_piece(DataVersion(1, 2), 1, b"lines")
+        assert [stored.name for stored in new_bucket().snapshots(BEGINNING)] == [SNAPSHOT]
+        assert b"".join(new_bucket().read(SNAPSHOT)) == b"data"
+        new_bucket().add_piece(DataVersion(1, 2), 1, b"lines")
+        assert [piece.version for piece in new_bucket().pieces(BEGINNING)] == [DataVersion(1, 2)]
 
     assert [each["path"].partition("/")[0] for each in objects.list().collect()] == ["journal", "snapshots"]
 

@@ -10,7 +10,7 @@ name. S3 lists objects by name, so the oldest come first.
 
 import re
 import secrets
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -124,13 +124,10 @@ class Bucket:
         self._create_stores(is_virtual_host=False)
 
     def snapshots(self, since: DataVersion) -> list[StoredSnapshot]:
-        """Return the snapshots that have at least this version, the newest first.
-
-        Call this before any other method, because it finds out how to address the bucket.
-        """
-        listed = self._list_snapshots(since)
+        """Return the snapshots that have at least this version, the newest first."""
+        self._detect_virtual_host()
         # After a stack was renamed, two owners may have uploaded the same revision.
-        listed = sorted(listed, key=lambda each: each["last_modified"], reverse=True)
+        listed = sorted(self._list("snapshots", since), key=lambda each: each["last_modified"], reverse=True)
         snapshots = [
             StoredSnapshot(name[0], *_parse(name), datetime.fromisoformat(name["time"]), name["owner"])
             for each in listed
@@ -140,6 +137,7 @@ class Bucket:
 
     def pieces(self, after: DataVersion) -> Iterator[StoredObject]:
         """Yield the pieces of the journal that have changes after this version, the oldest first."""
+        self._detect_virtual_host()
         for each in self._list("journal", DataVersion(after.epoch, after.revision + 1)):
             if name := _PIECE_NAME.fullmatch(each["path"]):
                 yield StoredObject(name[0], *_parse(name))
@@ -156,6 +154,7 @@ class Bucket:
 
     def read(self, name: str) -> Iterator[bytes]:
         """Yield an object's content in blocks."""
+        self._detect_virtual_host()
         with self._translate_errors("s3:GetObject"):
             response = self._store.get(name)
             # A web page would pass for a damaged object, which a restore skips.
@@ -180,23 +179,21 @@ class Bucket:
         new_store = partial(self._new_store, virtual_hosted_style_request=is_virtual_host)
         self._store, self._store_with_checksums = new_store(), new_store(checksum_algorithm="SHA256")
 
-    def _list_snapshots(self, since: DataVersion) -> Sequence["ObjectMeta"]:
-        """List the snapshots' objects. Switch to virtual-hosted requests if the server shows that it expects them.
+    def _detect_virtual_host(self) -> None:
+        """Switch to virtual-hosted requests if the server shows that it expects them. Does nothing once that is known.
 
         The host name is no proof, as the bucket `minio` at minio.example.com shows, and a wrong guess would make the
         bucket seem empty. But only a virtual host takes the path /BUCKET for an object, and responds with NoSuchKey.
         """
-        is_detecting = self._may_be_virtual_host
+        if not self._may_be_virtual_host:
+            return
         try:
-            listed = [*self._list("snapshots", since)]
+            next(self._list("snapshots", BEGINNING), None)
         except OffsiteError as error:
-            if not is_detecting or "NoSuchKey" not in str(error):
+            if "NoSuchKey" not in str(error):
                 raise
             self._create_stores(is_virtual_host=True)
-            self._may_be_virtual_host = False
-            return [*self._list("snapshots", since)]
         self._may_be_virtual_host = False
-        return listed
 
     def _list(self, folder: str, since: DataVersion) -> Iterator["ObjectMeta"]:
         """Yield a folder's objects that have at least this version, the oldest first."""
@@ -226,6 +223,7 @@ class Bucket:
 
         Checksums are off by default, because some servers reject them.
         """
+        self._detect_virtual_host()
         store = self._store
         try:
             with self._translate_errors("s3:PutObject"):
