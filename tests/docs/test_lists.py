@@ -3,6 +3,8 @@
 import re
 from pathlib import Path
 
+import falcon
+import waitress.utilities
 import yaml
 
 from controller.decision import Rule
@@ -23,13 +25,24 @@ def test_clients_page_lists_every_path():
     assert sorted(paths) == sorted(served)
 
 
-def test_clients_page_lists_every_status():
-    errors = page("clients.md").partition("## Errors")[2]
+def test_clients_page_lists_every_error_status():
+    first_cells = re.findall(r"(?m)^\| (\d.*?) \|", page("clients.md").partition("## Errors")[2])
 
-    document = (ROOT / "app" / "counter" / "http" / "openapi.json").read_text()
-    statuses = set(re.findall(r"\b([45]\d\d): ", document))
-    assert statuses
-    assert [status for status in statuses if not re.search(rf"\b{status}\b", errors)] == []
+    assert {int(status) for status in re.findall(r"\d{3}", " ".join(first_cells))} == raised_statuses()
+
+
+def raised_statuses():
+    """Return the status of each Falcon error that the handlers name, and of each error of waitress's parser."""
+    files = [*(ROOT / "app/counter/http").rglob("*.py"), ROOT / "app/service/falcon_app.py"]
+    names = {name for file in files for name in re.findall(r"falcon\.(HTTP\w+)", file.read_text())} - {"HTTPError"}
+    errors = [falcon.HTTPMethodNotAllowed([]) if "Method" in name else _falcon_error(name) for name in names]
+    waitress_errors = [each for each in vars(waitress.utilities).values() if hasattr(each, "code")]
+    return {error.status_code for error in errors} | {error.code for error in waitress_errors}
+
+
+def _falcon_error(name):
+    status_or_class = getattr(falcon, name)
+    return status_or_class() if callable(status_or_class) else falcon.HTTPError(status_or_class)
 
 
 def test_clients_page_states_the_replica_timeout():
