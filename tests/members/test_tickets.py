@@ -1,4 +1,4 @@
-"""Clients compete for a limited number of tickets, while an etcd member and a replica are killed."""
+"""Increments with a limit: clients compete for tickets while processes are killed, and look up idempotency keys."""
 
 import random
 import uuid
@@ -6,10 +6,12 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import chain
 
 import pytest
+import requests
 
 from counter.protocol.commit import OverLimit
-from tests.members.cluster import wait_until
-from tests.members.load import running_replicas
+from tests.members.cluster import TIMEOUT, wait_until
+from tests.members.load import running_replicas, total_of
+from tests.members.replica_process import replica_process
 
 TICKETS = 1000
 CLIENTS = 50
@@ -43,3 +45,19 @@ def test_each_ticket_is_sold_exactly_once(cluster, rounds):
             leader.start()
             cluster.wait_until_healthy()
         assert sorted(chain(*sold)) == list(range(1, TICKETS + 1))
+
+
+def test_limit_zero_looks_up_key_without_counting(start_cluster):
+    def increment(url, key, **parameters):
+        headers = {"Idempotency-Key": key}
+        return requests.post(f"{url}/increment/looked-up", params=parameters, headers=headers, timeout=TIMEOUT)
+
+    cluster = start_cluster()  # not the shared one, because a killed replica leaves its receipt for some seconds
+    with replica_process(cluster) as url:
+        assert increment(url, "counted").json()["value"] == 1
+        assert increment(url, "counted", limit=0).json()["value"] == 1
+    with replica_process(cluster) as url:  # a new replica has to ask etcd for the result
+        assert increment(url, "counted", limit=0).json()["value"] == 1
+        assert increment(url, "new", limit=0).status_code == 412
+        assert total_of(cluster.endpoints, "looked-up") == 1
+        assert increment(url, "new").json()["value"] == 2
