@@ -167,7 +167,7 @@ IMPORT_PATHS := $(addprefix ../../../../,. app infra dev)
 	@for packages in .venv/lib/python*/site-packages; do printf '%s\n' $(IMPORT_PATHS) > "$$packages/checkout.pth"; done
 	@touch $@
 
-# Write the paths again if another release has written other ones.
+# Rewrite checkout.pth if it lacks a path, as it does after a pull from an earlier release.
 WRITTEN_PATHS := $(shell cat .venv/lib/python*/site-packages/checkout.pth 2>/dev/null)
 $(if $(filter-out $(WRITTEN_PATHS),$(IMPORT_PATHS)),$(eval .PHONY: .venv/importable))
 

@@ -121,7 +121,7 @@ class Settings(EtcdSettings):
         ]
         if problems:
             raise SettingsError(problems)
-        bucket_credentials(self)
+        bucket_credentials(self)  # fail at startup if there are none
 
 
 def bucket_credentials(settings: Settings) -> tuple["S3Config", str]:

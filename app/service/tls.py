@@ -116,9 +116,12 @@ class Identity:
         """Return whether `ca.crt` has changed since startup, and a new process would have a valid certificate."""
         restarted = Identity(self.folder)
         try:
-            return restarted._trusted_pem != self._trusted_pem and restarted.expires_at() > 0
+            if restarted._trusted_pem == self._trusted_pem:
+                return False
+            restarted.deadlines()  # raises an error if the new CAs reject the certificate
         except (OSError, CertificateError):
             return False
+        return True
 
     def server_deadlines(self, host: str, port: int, timeout: float) -> Deadlines:
         """Return the deadlines of a server's certificate chain.

@@ -83,8 +83,8 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
     etcd = EtcdCluster(shared, controller, backup)
     # The members' placement is known once they run.
     etcd.stateful_set.urn.apply(lambda _: resolved(settings, warn_about_placement))
-    # Replicas are not ready without etcd. They come after it, so that a failed rollout points to a problem in the
-    # replicas themselves. They come after the alerts, so that the alerts exist for as long as they do.
+    # Deploy the replicas after etcd, which they need, so that a failed rollout points to a problem in the replicas.
+    # They also depend on the alerts, so that a protected counter keeps its alerts (see `unprotected`).
     counter = Counter(shared, endpoints, after=[etcd.stateful_set, *monitoring])
     if not pulumi.runtime.is_dry_run():
         counter.deployment.urn.apply(lambda _: resolved(settings, warn_about_growth))

@@ -52,6 +52,14 @@ def cluster(shared_cluster):
     shared_cluster.start()
 
 
+@pytest.fixture(scope="module")
+def own_cluster(programs, tmp_path_factory):
+    """Start a cluster for one module's tests, because a killed replica leaves its receipt there for some seconds."""
+    with closing(Cluster(tmp_path_factory.mktemp("members"), programs)) as cluster:
+        cluster.start()
+        yield cluster
+
+
 @pytest.fixture
 def start_cluster(programs, tmp_path):
     """Yield a function that starts a cluster for a single test, with additional etcd flags."""

@@ -5,14 +5,12 @@ import re
 import shutil
 import subprocess
 import sys
-from contextlib import closing
 
 import pytest
 
 from counter.http.access import token_hash
 from tests.docs.pages import PAGES, ROOT, blocks
 from tests.gateway import SCHEMES, running_gateway
-from tests.members.cluster import Cluster
 from tests.members.replica_process import replica_process
 
 TOKEN = "token-of-the-shop"
@@ -41,14 +39,6 @@ pytestmark = pytest.mark.skipif(
     not all(map(shutil.which, ["curl", "node", "uuidgen"])),
     reason="install curl, Node.js and uuidgen, or run `make promtool` as root",
 )
-
-
-@pytest.fixture(scope="module")
-def own_cluster(programs, tmp_path_factory):
-    """Start a cluster for only these tests, because a killed replica leaves its receipt there for some seconds."""
-    with closing(Cluster(tmp_path_factory.mktemp("members"), programs)) as cluster:
-        cluster.start()
-        yield cluster
 
 
 @pytest.fixture(scope="module")

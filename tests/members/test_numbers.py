@@ -22,7 +22,7 @@ from etcd.member import MemberClient
 from etcd.operations import put
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.docs.pages import ROOT, blocks
-from tests.members.cluster import TIMEOUT, Cluster, wait_until
+from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.local_run import running
 from tests.members.proxy import Proxy
 from tests.members.replica_process import replica_process
@@ -31,14 +31,6 @@ from tests.ports import unused_port
 PAGE = ROOT / "docs" / "numbers.md"
 PYTHON_RECIPES = ["No gaps", "Sell 500 tickets", "A series for each year", "Continue an old count"]
 TOKEN = "token-of-the-shop"
-
-
-@pytest.fixture(scope="module")
-def own_cluster(programs, tmp_path_factory):
-    """Start a cluster for only these tests, because a killed replica leaves its receipt there for some seconds."""
-    with closing(Cluster(tmp_path_factory.mktemp("members"), programs)) as cluster:
-        cluster.start()
-        yield cluster
 
 
 @pytest.fixture(scope="module")

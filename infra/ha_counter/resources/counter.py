@@ -65,8 +65,8 @@ class Counter(pulumi.ComponentResource):
             spec=shared.resolved(_service),
             opts=pulumi.ResourceOptions(parent=self),
         )
-        # Pulumi does not wait for the Service's pods, so the outputs also depend on the Deployment. Unlike its other
-        # outputs, its URN is known in previews.
+        # Pulumi does not wait for the Service's pods, so both outputs also wait for the Deployment. They use its URN,
+        # which is known even in a preview.
         node_port = service.spec.ports[0].node_port.apply(lambda port: port or 0)
         url = pulumi.Output.format("http://{}.{}.svc:{}", service.metadata.name, shared.namespace, _PORTS["http"])
         self.node_port: pulumi.Output[int] = pulumi.Output.all(node_port, self.deployment.urn).apply(itemgetter(0))
