@@ -7,7 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from backup.offsite.bucket import BEGINNING, Bucket, OffsiteError
+from backup.offsite.bucket import BEGINNING, Bucket
+from backup.offsite.errors import OffsiteError
 from local.garage import BUCKET, REGION
 from member.messages import DataVersion
 from tests.app.identities import Identities

@@ -15,7 +15,8 @@ from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 
-from backup.offsite.bucket import BEGINNING, Bucket, OffsiteError
+from backup.offsite.bucket import BEGINNING, Bucket
+from backup.offsite.errors import OffsiteError
 from backup.settings import Settings
 from local.garage import BUCKET, REGION
 from member.messages import DataVersion

@@ -14,7 +14,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from enum import StrEnum
 from functools import partial
 from io import BytesIO
 from pathlib import Path
@@ -23,8 +22,7 @@ from typing import IO, TYPE_CHECKING
 from obstore.exceptions import BaseError, PermissionDeniedError
 from obstore.store import S3Store
 
-from backup.offsite.proxy import proxy_for
-from backup.problems import SnapshotError
+from backup.offsite.errors import BucketErrors, OffsiteError
 from backup.settings import Settings, bucket_credentials
 from backup.snapshots import Snapshot
 from member.messages import DataVersion
@@ -51,35 +49,8 @@ _BLOCK_BYTES = 1 << 20
 # The name of an object that never exists.
 _MISSING_OBJECT = "snapshots/missing"
 
-_NOT_S3 = (
-    "the response is not from an S3 server, and may be a web page. Check that offsiteEndpoint is the URL of the S3 "
-    "API, and that no gateway or proxy answers instead"
-)
-
 # A version that is older than all data.
 BEGINNING = DataVersion(0, 0)
-
-
-class Reason(StrEnum):
-    """Reasons why the bucket's copy is out of date or unusable. The values are metric labels that alerts show."""
-
-    NO_ANSWER = "the bucket does not answer"
-    NO_BUCKET = "the bucket does not exist"
-    KEYS = "the keys are refused"
-    FULL = "the bucket is full"
-    REFUSED = "the bucket refuses a request"
-    DAMAGED = "the bucket has no usable snapshot"
-    OTHER_STACK = "another stack owns the bucket"
-    OTHER_DEPLOYMENT = "another deployment is counting"
-    READ_ONLY = "offsiteReadOnly is set"
-    LOCAL = "the local backup fails"
-
-
-class OffsiteError(SnapshotError):
-    """The bucket can't be read or written. The message begins with the reason and a colon."""
-
-    def __init__(self, reason: Reason, detail: str) -> None:
-        super().__init__(f"{reason}: {detail}")
 
 
 @dataclass(frozen=True)
@@ -102,24 +73,25 @@ class Bucket:
 
     def __init__(self, settings: Settings) -> None:
         self.url = settings.offsite_url
-        self._endpoint = settings.offsite_endpoint or f"https://s3.{settings.offsite_region}.amazonaws.com"
+        endpoint = settings.offsite_endpoint or f"https://s3.{settings.offsite_region}.amazonaws.com"
         self._owner = settings.offsite_owner
         self._name, _, prefix = self.url.removeprefix("s3://").partition("/")
         options: ClientConfig = {"allow_http": True, "read_timeout": _READ_TIMEOUT, "timeout": _REQUEST_TIMEOUT}
         if settings.offsite_authority:
             options["root_certificate"] = settings.offsite_authority
-        credentials, self._issuer_url = bucket_credentials(settings)
+        credentials, issuer_url = bucket_credentials(settings)
+        self._errors = BucketErrors(self.url, endpoint, issuer_url)
         self._new_store = partial(
             S3Store,
             self._name,
             prefix=prefix or None,
-            endpoint=self._endpoint,
+            endpoint=endpoint,
             region=settings.offsite_region,
             config=credentials,
             client_options=options,
             retry_config={"max_retries": 1},  # the backup service retries on its own, and logs the reason
         )
-        self._may_be_virtual_host = self._endpoint.lower().partition("://")[2].startswith(f"{self._name}.")
+        self._may_be_virtual_host = endpoint.lower().partition("://")[2].startswith(f"{self._name}.")
         self._has_seen_objects = False
         self._create_stores(is_virtual_host=False)
 
@@ -159,7 +131,7 @@ class Bucket:
             response = self._store.get(name)
             # A web page would pass for a damaged object, which a restore skips.
             if response.attributes.get("Content-Type", "").startswith("text/html"):
-                raise self._error(Reason.NO_ANSWER, _NOT_S3)
+                raise self._errors.not_s3()
             yield from map(bytes, response.stream(_BLOCK_BYTES))
 
     def add_snapshot(self, snapshot: Snapshot, file: Path) -> StoredSnapshot:
@@ -204,7 +176,7 @@ class Bucket:
                 yield from page
             # obstore takes any well-formed XML, such as a web page, for a listing without further objects.
             if not self._answers_like_s3():
-                raise self._error(Reason.NO_ANSWER, _NOT_S3)
+                raise self._errors.not_s3()
 
     def _answers_like_s3(self) -> bool:
         """Return whether the server reports an error for a missing object. Raises obstore's other errors.
@@ -237,88 +209,12 @@ class Bucket:
 
     @contextmanager
     def _translate_errors(self, permission: str) -> Iterator[None]:
-        """Convert obstore's errors to OffsiteError. The server's response is available only in their message text.
-
-        `permission` is the one that the block's requests need.
-        """
+        """Convert obstore's errors to OffsiteError. `permission` is the one that the block's requests need."""
         try:
             yield
         except (BaseError, FileNotFoundError) as error:
-            raise self._explain(str(error), permission) from error
-
-    def _explain(self, error: str, permission: str) -> OffsiteError:
-        # obstore redacts the URL of STS, because it contains the token.
-        if self._issuer_url and re.search(f"POST REDACTED|GET {re.escape(self._issuer_url)} |token file", error):
-            return self._identity_error(error)
-        _, detail = _summarize(error)
-        if self._may_be_virtual_host and "AccessDenied" in detail:
-            return self._error(
-                Reason.REFUSED,
-                f"{detail}. To find out whether offsiteEndpoint is a virtual host, the backup service requests an "
-                f"object outside its prefix. That needs s3:GetObject for {self._name}/{self._name}, and s3:ListBucket "
-                "without a condition on the prefix. Grant these permissions, or use an offsiteEndpoint that does not "
-                "begin with the bucket's name",
-            )
-        source = "offsiteServiceAccount's role" if self._issuer_url else "offsiteAccessKeyId, offsiteSecretAccessKey"
-        denial_advice = f"Check {source}, and the permission {permission}"
-        if permission == "s3:PutObject":
-            denial_advice += ". The bucket's policy may require offsiteEncryption, too"
-        return self._error(*_classify(error, denial_advice))
-
-    def _identity_error(self, error: str) -> OffsiteError:
-        """Return the error for a failure to get credentials from STS, or from the EKS Pod Identity Agent."""
-        status, detail = _summarize(error)
-        if detail == status:  # the agent's errors are plain text
-            detail += "".join(re.findall(r"status code: [^:\n]*(: .{1,300})", error)[:1]).rstrip(".")
-        place = f"{self.url}: no credentials from {self._issuer_url}"
-        if proxy := proxy_for(self._issuer_url):
-            place += f", through the proxy {proxy}"
-        reason = Reason.KEYS if status.startswith("4") else Reason.NO_ANSWER
-        return OffsiteError(reason, f"{place}: {detail}. See docs/durability.md#without-an-access-key")
-
-    def _error(self, reason: Reason, detail: str) -> OffsiteError:
-        place = f"{self.url} at {self._endpoint}"
-        if proxy := proxy_for(self._endpoint):
-            place += f", through the proxy {proxy}"
-            if reason is Reason.NO_ANSWER:
-                detail += ". The proxy may need a NetworkPolicy: see docs/operations.md#behind-a-proxy"
-        return OffsiteError(reason, f"{place}: {detail}")
-
-
-def _summarize(error: str) -> tuple[str, str]:
-    """Return an obstore error's HTTP status, or "" if it has none, and the message from the server or the network."""
-    status = re.search(r"status code: ([0-9]{3}[^:\n]*)", error)
-    if status is None:
-        # The last of the nested errors is the cause, such as "Connection refused".
-        causes = re.findall(r'(?:message|error): "(.+)"|(TimedOut|InvalidCertificate\(\s*\w+)', error)
-        return "", " ".join("".join(causes[-1]).split()) if causes else error.partition("\n")[0]
-    answer = [match[1] for tag in ("Code", "Message") if (match := re.search(f"<{tag}>(.*?)</{tag}>", error))]
-    return status[1], ", ".join([status[1], *answer]).rstrip(".")
-
-
-def _classify(error: str, denial_advice: str) -> tuple[Reason, str]:
-    """Return the reason for an obstore error, and its summary with advice."""
-    status, detail = _summarize(error)
-    if "redirect without LOCATION" in error:  # Amazon S3's 301, whose status and body obstore omits
-        return Reason.REFUSED, "it is in another region. Correct offsiteRegion, and offsiteEndpoint if that is set"
-    if re.search("invalid (list|multipart) response|Header missing from response", error):
-        return Reason.NO_ANSWER, _NOT_S3
-    if not status:
-        hint = ". If the server's certificate is from a private CA, set offsiteAuthority"
-        return Reason.NO_ANSWER, detail + hint if "UnknownIssuer" in detail else detail
-    if "NoSuchBucket" in detail:
-        return Reason.NO_BUCKET, f"{detail}. Create it, or correct offsiteUrl"
-    # There is no standard error code for a full bucket. Garage returns 403, Ceph returns QuotaExceeded, and MinIO
-    # returns XMinioStorageFull.
-    if re.search("quota|StorageFull", detail, re.IGNORECASE):
-        return Reason.FULL, detail
-    if status.startswith(("401", "403")):
-        return Reason.KEYS, f"{detail}. {denial_advice}"
-    if status.startswith("413"):
-        return Reason.REFUSED, f"{detail}. Configure the server, or its proxy, to accept requests of 6 MiB"
-    if status.startswith("5"):
-        return Reason.NO_ANSWER, detail
-    return Reason.REFUSED, f"{detail}. Check offsiteRegion and offsiteEndpoint"
+            probed_bucket = self._name if self._may_be_virtual_host else None
+            raise self._errors.explain(str(error), permission, probed_bucket) from error
 
 
 def _format(version: DataVersion) -> str:

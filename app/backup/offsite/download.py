@@ -18,7 +18,8 @@ from typing import TypeVar
 
 from backup import import_export, member_snapshot
 from backup.journal import add_file, last_revision, totals_after
-from backup.offsite.bucket import BEGINNING, Bucket, OffsiteError, Reason, StoredObject, StoredSnapshot
+from backup.offsite.bucket import BEGINNING, Bucket, StoredObject, StoredSnapshot
+from backup.offsite.errors import OffsiteError, Reason
 from backup.settings import Settings
 from backup.snapshots import Snapshot, Snapshots
 from etcd import keys

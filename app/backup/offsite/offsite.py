@@ -13,8 +13,9 @@ from typing import Any
 from backup.backlog import Backlog
 from backup.follower import Follower
 from backup.metrics import Metrics
-from backup.offsite.bucket import BEGINNING, Bucket, OffsiteError, Reason, StoredObject, StoredSnapshot
+from backup.offsite.bucket import BEGINNING, Bucket, StoredObject, StoredSnapshot
 from backup.offsite.download import Downloader
+from backup.offsite.errors import OffsiteError, Reason
 from backup.offsite.history import History
 from backup.problems import FAILURES, Problems
 from backup.settings import Settings

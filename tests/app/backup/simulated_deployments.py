@@ -15,7 +15,8 @@ from unittest.mock import patch
 
 from backup.count_at_revision import CountAtRevision
 from backup.offsite import offsite
-from backup.offsite.bucket import OffsiteError, Reason, StoredSnapshot
+from backup.offsite.bucket import StoredSnapshot
+from backup.offsite.errors import OffsiteError, Reason
 from backup.snapshots import Snapshots
 from controller.decide import decide
 from controller.facts import BackupFacts, BucketFacts, Claim, Facts, KubernetesFacts, MemberFacts

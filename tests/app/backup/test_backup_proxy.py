@@ -4,7 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from backup.offsite.bucket import BEGINNING, Bucket, OffsiteError
+from backup.offsite.bucket import BEGINNING, Bucket
+from backup.offsite.errors import OffsiteError
 from tests.app.fake_http_server import FakeHttpServer
 from tests.ports import unused_port
 
