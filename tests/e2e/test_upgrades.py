@@ -30,6 +30,7 @@ def images(system):
     ("commit", "its_strategy"),
     [
         (PREVIOUS_RELEASE, "OnDelete"),
+        pytest.param("2a983578", "OnDelete", marks=pytest.mark.long),  # 1.3.0
         pytest.param("ad37783c", "OnDelete", marks=pytest.mark.long),  # 1.2.0
         pytest.param("ba430230", "OnDelete", marks=pytest.mark.long),  # 1.1.0
         pytest.param("2ff73141", "RollingUpdate", marks=pytest.mark.long),  # 1.0.0
