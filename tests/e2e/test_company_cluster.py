@@ -159,7 +159,7 @@ def test_team_deploys_with_the_pulumi_cli(team):
     assert "`createNamespace` to false" in team.shell("pulumi up && exit 1 || true")
 
     team.shell(script(blocks(ROOT / "docs/operations.md", "With only one namespace")[0], NAMESPACE=NAMESPACE))
-    team.shell("pulumi up --target '**::fixed-*'")
+    team.shell("pulumi up --target '**:Stash::*'")
     assert not re.search("warning: (?!using pulumi-)", team.shell("pulumi up; pulumi preview --expect-no-changes"))
     assert increment() == 1
 
