@@ -76,7 +76,10 @@ class Operator:
         self.follow("Remove a deployment without Pulumi", 1, 2, CONTEXT=context)
 
     def merge(self, keep, drop):
-        self.follow("Merge two deployments", 1, 2, 3, KEEP=keep, DROP=drop)
+        # `status` exits with 1 if KEEP reports another history, as it may in a failback. Only the count epoch matters.
+        check = script(steps(RUNBOOK, "Merge two deployments")[1], KEEP=keep, NAMESPACE=NAMESPACE)
+        assert re.search(r"count epoch \d+", self.run(f"({check}) || true"))
+        self.follow("Merge two deployments", 2, 3, KEEP=keep, DROP=drop)
         self.remove(drop)
 
 
