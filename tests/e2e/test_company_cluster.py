@@ -160,7 +160,9 @@ def test_team_deploys_with_the_pulumi_cli(team):
 
     team.shell(script(blocks(ROOT / "docs/operations.md", "With only one namespace")[0], NAMESPACE=NAMESPACE))
     team.shell("pulumi up --target '**:Stash::*'")
-    assert not re.search("warning: (?!using pulumi-)", team.shell("pulumi up; pulumi preview --expect-no-changes"))
+    output = team.shell("pulumi up; pulumi preview --expect-no-changes")
+    # The CLI itself warns about providers that are on PATH, or older than their packages.
+    assert not re.findall("warning: (?!using pulumi-|resource plugin ).*", output)
     assert increment() == 1
 
     team.shell("pulumi config set createNamespace true; pulumi up", **administrator)
