@@ -92,7 +92,7 @@ class ControllerProcess(greenlet):
 
     def change_membership(self, change, facts):
         self.hang()
-        return self.world.change_membership(change, facts.quorum)
+        return self.world.change_membership(change, facts)
 
     # The members that wait for the controller
 

@@ -391,7 +391,7 @@ class World:
                     member.data_dir = member.aside_dir = None
                     member.claim = ""
 
-    def change_membership(self, change, observed):
+    def change_membership(self, change, facts):
         """Simulate a membership change, including etcd's own checks.
 
         Returns whether etcd accepts the change, or its member list already differs from the observed list.
@@ -399,14 +399,15 @@ class World:
         for cluster, leader, data_dirs in self.quorums():
             current_list = cluster.raft_log[leader.revision]
             lists = [
-                {listed.id: listed.is_voter for listed in list_} for list_ in (current_list, observed.listed_members)
+                {listed.id: listed.is_voter for listed in list_}
+                for list_ in (current_list, facts.quorum.listed_members)
             ]
             if self.rules.compares_lists and lists[0] != lists[1]:
                 return True
             new_list = cluster.list_after(change, leader, data_dirs, next(self.numbers))
             if new_list is not None:
                 self.commit(cluster, leader, data_dirs, new_list)
-                self.check_change(change, observed, has_quorum=bool(cluster.elect(data_dirs)))
+                self.check_change(change, facts, has_quorum=bool(cluster.elect(data_dirs)))
             return new_list is not None
         return False
 
@@ -429,12 +430,14 @@ class World:
 
     # Invariants
 
-    def check_change(self, change, observed, *, has_quorum):
+    def check_change(self, change, facts, *, has_quorum):
         """Check a membership change that was just applied."""
-        listed_by_id = {listed.id: listed for listed in observed.listed_members}
+        listed_by_id = {listed.id: listed for listed in facts.quorum.listed_members}
         match change:
             case Promote(member_id) if not has_quorum and not listed_by_id[member_id].is_healthy:
                 raise ViolationError("a dead member was promoted, and there is no quorum any more")
+            case Remove(member_id) if listed_by_id[member_id].member >= facts.kubernetes.members_wanted:
+                pass  # a scale-down, which a controller that hangs may apply after the size has been raised again
             case Remove(member_id) if self.corrupt_member not in (None, listed_by_id[member_id].member):
                 raise ViolationError("a member with correct data is replaced, and not the one with wrong data")
 
