@@ -1,5 +1,6 @@
 """Steps that the scenarios share: they count in the background, wait for states, and make manual requests."""
 
+import errno
 import os
 import shutil
 import socket
@@ -100,7 +101,12 @@ def fill_volume(volume: Path, free: int = 0) -> Path:
     """Create a file that leaves this many bytes free, and return its path."""
     path = volume / "somebody else's"
     with path.open("wb") as file:
-        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(volume).free - free)
+        try:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(volume).free - free)
+        except OSError as error:
+            # ext4 takes a free block for the file's extent tree, so the volume can be full before the last block.
+            if error.errno != errno.ENOSPC:
+                raise
     return path
 
 
