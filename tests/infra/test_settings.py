@@ -22,6 +22,7 @@ from tests.infra.program_run import run_program
         ("namespace", "Orders", "up to 59 of a-z, 0-9 and inner hyphens"),
         ("namespace", "a" * 60, "up to 59 of a-z, 0-9 and inner hyphens"),
         ("registry", "team/counter", "a registry's host, with a dot or a port unless it is localhost"),
+        ("registry", "ghcr.io/MyName", "'ghcr.io/myname', because image names can't have capital letters"),
         ("node_port", 80, "a whole number from 30000 to 32767"),
         ("counter_replicas", 0, "a whole number of at least 1"),
         ("key_retention", 60, "a whole number of at least 3600"),

@@ -123,6 +123,8 @@ def _problems(key: str, text: str) -> list[str]:
     if key == "clients":
         return [*client_problems(text)]
     rule = KEYS[key].rule
+    if key == "registry" and not rule.accepts(text) and rule.accepts(text.lower()):
+        return [f"registry is {text!r}: it must be {text.lower()!r}, because image names can't have capital letters"]
     # Don't quote values that may contain a secret. Users may put access keys into a bucket URL, before an @ or after a
     # ?, or pass a CA's private key instead of its certificate.
     may_be_secret = KEYS[key].is_secret or (key.startswith("offsite") and re.search("[@?]|-----BEGIN", text))
