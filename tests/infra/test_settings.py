@@ -25,7 +25,10 @@ from tests.infra.program_run import run_program
         ("registry", "ghcr.io/MyName", "'ghcr.io/myname', because image names can't have capital letters"),
         ("node_port", 80, "a whole number from 30000 to 32767"),
         ("counter_replicas", 0, "a whole number of at least 1"),
-        ("key_retention", 60, "a whole number of at least 3600"),
+        ("key_retention", 60, "1h or more, as a whole number of seconds, or with a unit like 90m, 4h or 2d"),
+        ("key_retention", "59m", "1h or more"),
+        ("key_retention", "2 months", "1h or more"),
+        ("key_retention", "1.5h", "1h or more, as a whole number"),
         ("etcd_members", 4, "1 or 3 or 5 or 7"),
         ("etcd_authorities", "1,1", 'a whole number like "1", or two like "1,2"'),
         ("etcd_storage", "0", "a number of bytes like '512Mi', or more"),
@@ -71,6 +74,14 @@ def test_values_from_other_languages_are_converted():
     )
 
     assert (settings["node_port"], settings["etcd_tls"], settings["registry_user"]) == (30190, False, "")
+
+
+@pytest.mark.parametrize(
+    ("typed", "seconds"),
+    [("3600", 3600), ("3600s", 3600), ("90m", 5400), ("4h", 14400), (" 4 H", 14400), ("2d", 172800), ("1 day", 86400)],
+)
+def test_key_retention_is_converted_to_seconds(typed, seconds):
+    assert add_defaults({"namespace": "a", "registry": "a.b", "key_retention": typed})["key_retention"] == seconds
 
 
 def test_output_is_rejected_where_it_would_decide_which_resources_exist():

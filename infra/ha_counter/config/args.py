@@ -5,7 +5,11 @@ from typing import TYPE_CHECKING, Required, TypedDict
 
 if TYPE_CHECKING:
     from pulumi import Input
+
+    Duration = int | str
 else:
+    # Pulumi's schema for other languages has a single type for each argument, so there a duration is in seconds.
+    Duration = int
 
     class Input:
         """A runtime stand-in that turns `Input[T]` into `T`.
@@ -61,7 +65,7 @@ class HaCounterArgs(TypedDict, total=False):
     counter_memory_request: Input[str]
     counter_memory_limit: Input[str]
     counter_log_level: Input[str]
-    key_retention: Input[int]
+    key_retention: Input[Duration]
     etcd_members: int
     etcd_tls: bool
     etcd_authorities: str

@@ -14,6 +14,7 @@ from ha_counter.config.rules import (
     REGISTRY,
     Rule,
     are_networks,
+    duration,
     matching,
     one_of,
     parse_annotations,
@@ -131,7 +132,7 @@ KEYS = {
     ),
     "nodePort": Key(whole_number(30000, 32767)),
     "counterReplicas": Key(whole_number(1), is_structural=True),
-    "keyRetention": Key(whole_number(3600)),
+    "keyRetention": Key(duration("1h")),
     # An even number of members survives no more losses than one member fewer would.
     "etcdMembers": Key(one_of(*map(str, range(1, MAX_MEMBERS + 1, 2))), is_structural=True, is_inspected=True),
     "etcdTls": Key(

@@ -14,6 +14,7 @@ from ha_counter.config import bucket
 from ha_counter.config.args import HaCounterArgs
 from ha_counter.config.clients import Client, client_problems, parse_clients
 from ha_counter.config.conflicts import conflicts, rehearsal_on_export, required_bucket_keys, required_keys
+from ha_counter.config.durations import Seconds, parse_duration
 from ha_counter.config.keys import KEYS, MIN_STORAGE
 from ha_counter.config.quantities import parse_quantity
 from ha_counter.config.rules import as_text, parse_annotations
@@ -24,6 +25,7 @@ _MUST_BE_PLAIN = "it decides which resources or pods exist, so it must be a plai
 
 _PARSERS: Mapping[type, Callable[[str], object]] = {
     int: int,
+    Seconds: parse_duration,
     bool: lambda text: text == "true",
     dict[str, str]: parse_annotations,
     dict[str, Client]: parse_clients,

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from ipaddress import ip_network
 
+from ha_counter.config.durations import parse_duration
 from ha_counter.config.quantities import parse_quantity
 
 LABEL = "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
@@ -58,6 +59,16 @@ def quantity(unit: str, minimum: str) -> Rule:
             return False
 
     return Rule(f"a number of {unit} like {minimum!r}, or more", accepts)
+
+
+def duration(minimum: str) -> Rule:
+    def accepts(text: str) -> bool:
+        try:
+            return parse_duration(text) >= parse_duration(minimum)
+        except ValueError:
+            return False
+
+    return Rule(f"{minimum} or more, as a whole number of seconds, or with a unit like 90m, 4h or 2d", accepts)
 
 
 def as_text(value: object) -> str:

@@ -4,6 +4,7 @@ import re
 from typing import TypedDict
 
 from ha_counter.config.clients import Client
+from ha_counter.config.durations import Seconds
 
 # Each additional member slows down commits, and seven members already survive the loss of three. Source:
 # https://etcd.io/docs/v3.6/faq/#what-is-maximum-cluster-size
@@ -43,7 +44,7 @@ class Settings(TypedDict):
     counter_memory_request: str
     counter_memory_limit: str
     counter_log_level: str
-    key_retention: int
+    key_retention: Seconds
     etcd_members: int
     etcd_tls: bool
     etcd_authorities: str
