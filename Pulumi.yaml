@@ -42,6 +42,7 @@ config:
   counterMemoryLimit: {type: string, default: 1Gi}
   counterLogLevel: {type: string, default: info}
   keyRetention: {type: string, default: "86400"}
+  requireIdempotencyKey: {type: string, default: "false"}
   etcdMembers: {type: string, default: "3"}
   etcdTls: {type: string, default: "true"}
   etcdAuthorities: {type: string, default: "1"}

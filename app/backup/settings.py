@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from etcd.endpoints import EtcdSettings
-from service.environment import SettingsError, parse_folder, variable, whole_number
+from service.environment import SettingsError, parse_boolean, parse_folder, variable, whole_number
 
 if TYPE_CHECKING:
     from obstore.store import S3Config
@@ -33,10 +33,6 @@ def _matching(pattern: str) -> Callable[[str], str]:
         return value
 
     return parse
-
-
-def _parse_boolean(value: str) -> bool:
-    return _matching("true|false")(value) == "true"
 
 
 def _parse_endpoint(value: str) -> str:
@@ -90,7 +86,7 @@ class Settings(EtcdSettings):
         "OFFSITE_FORMER_OWNER", _matching(_STACK), "the PROJECT/STACK whose bucket this one takes over, if any", ""
     )
     offsite_read_only: bool = variable(
-        "OFFSITE_READ_ONLY", _parse_boolean, "true for a rehearsal with another stack's bucket, or false", "false"
+        "OFFSITE_READ_ONLY", parse_boolean, "true for a rehearsal with another stack's bucket, or false", "false"
     )
     # EKS injects the first two variables for IRSA, or the next two for Pod Identity.
     role_arn: str = variable("AWS_ROLE_ARN", str, "without an access key: the IAM role (IRSA)", "")

@@ -75,7 +75,14 @@ def _serve(config: Settings, clients: Clients) -> None:
         status_reader = StatusReader(replica, config)
         stopping = threading.Event()
         dependencies = Dependencies(
-            replica, clients, member_count.submit, stopping.is_set, metrics, node_and_pod, status_reader.read
+            replica,
+            clients,
+            member_count.submit,
+            stopping.is_set,
+            metrics,
+            node_and_pod,
+            status_reader.read,
+            config.requires_key,
         )
         server = Server(create_app(dependencies), _listener(config), stopping, is_shared=config.listen_fd > 0)
         resources = metrics_port.resources(dependencies, versions, server.is_hanging)

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from etcd.endpoints import EtcdSettings
-from service.environment import parse_nonblank, parse_port, parse_url, variable, whole_number
+from service.environment import parse_boolean, parse_nonblank, parse_port, parse_url, variable, whole_number
 
 # Bytes of a member's database that may be in use before new keys and counters are rejected. This is far below etcd's
 # default quota, because all members hold the same data, and so would become full within seconds of each other.
@@ -61,4 +61,10 @@ class Settings(EtcdSettings):
     )
     key_retention: int = variable(
         "KEY_RETENTION", whole_number(1), "seconds for which an Idempotency-Key is remembered (default: 86400)", "86400"
+    )
+    requires_key: bool = variable(
+        "REQUIRE_IDEMPOTENCY_KEY",
+        parse_boolean,
+        "true to reject increments without an Idempotency-Key, or false (default: false)",
+        "false",
     )

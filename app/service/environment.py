@@ -73,6 +73,13 @@ def parse_nonblank(value: str) -> str:
     return value
 
 
+def parse_boolean(value: str) -> bool:
+    """Return whether the text is "true". An empty text is false. Raises ValueError."""
+    if value not in ("true", "false", ""):
+        raise ValueError("is invalid")
+    return value == "true"
+
+
 def whole_number(minimum: int = 0, maximum: float = math.inf) -> Callable[[str], int]:
     """Return a function that parses a whole number in this range, and raises ValueError for any other text."""
 

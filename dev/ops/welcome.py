@@ -13,6 +13,8 @@ def print_welcome(target: Target, node_port: int, url: str) -> None:
     """Print how this machine reaches the counter. `url` is the URL for clients inside the cluster."""
     needs_token = target.config["clients"] != EVERYBODY
     curl = CURL_WITH_TOKEN if needs_token else "curl"
+    if target.config["requireIdempotencyKey"] == "true":
+        curl += " -H 'Idempotency-Key: first-try'"
     namespace = ("--namespace", target.namespace)
     if target.config["serviceType"] == "LoadBalancer":
         command = target.kubectl_command(*namespace, "get", "service", "svc-counter")

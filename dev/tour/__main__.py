@@ -10,6 +10,7 @@ import shlex
 import subprocess
 import sys
 import time
+import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass
@@ -110,15 +111,15 @@ class Tour:
         self.console = Console(width=110, record=True, highlight=False)
         self._system = system
         self._waits = waits
+        self._needs_keys = system.target.config["requireIdempotencyKey"] == "true"
 
     def play(self) -> None:
         """Show all scenes. Raises CommandError if an increment is lost, or counted twice."""
         system, options = self._system, self._system.kubectl_options
-        curl = f"{CURL_WITH_TOKEN if system.token else 'curl'} --silent {system.host}:{system.port}/increment"
         system.wait_until_healthy()
         self._explain("Each request increments the counter. Three replicas serve requests, and share one count.")
-        self._run_command(curl)
-        self._run_command(curl)
+        self._increment()
+        self._increment()
 
         name = leader(system)["metadata"]["name"]
         self._explain(f"Three etcd members store the count. Their leader, {name}, is deleted.")
@@ -135,6 +136,13 @@ class Tour:
             self._run_command(f"kubectl rollout restart deployment/counter-deployment {options}")
             self._run_command(f"kubectl rollout status deployment/counter-deployment {options} | tail --lines=1")
         self._explain("Not one increment was lost, and none was counted twice.")
+
+    def _increment(self) -> None:
+        system = self._system
+        curl = CURL_WITH_TOKEN if system.token else "curl"
+        if self._needs_keys:
+            curl += f" -H 'Idempotency-Key: {uuid.uuid4().hex}'"
+        self._run_command(f"{curl} --silent {system.host}:{system.port}/increment")
 
     def _explain(self, text: str) -> None:
         if self._waits:
@@ -158,15 +166,16 @@ class Tour:
     def _checked_increments(self) -> Iterator[None]:
         """Have clients increment during the block and until the system is healthy again. Then check the values."""
         before, started_at = self._system.fetch_total(), time.monotonic()
-        with incrementing(self._system, CLIENTS) as answers:
+        with incrementing(self._system, CLIENTS, keyed=CLIENTS if self._needs_keys else 0) as answers:
             wait_for("an increment", lambda: answered(answers))
             yield
             self._system.wait_until_healthy()
         after, seconds = self._system.fetch_total(), time.monotonic() - started_at
         if problems := examine(answers, before, after).problems:
             raise CommandError(f"the count is not exact: {'; '.join(problems)}")
+        values = {answer.value for answer in answered(answers)}  # a client with keys gets each value twice
         self.console.print(
-            f"All is well again after {seconds:.0f} s. {CLIENTS} clients received {len(answered(answers)):,} values, "
+            f"All is well again after {seconds:.0f} s. {CLIENTS} clients received {len(values):,} values, "
             f"and the count went from {before:,} to {after:,}. The longest wait was {longest_gap(answers):.1f} s.",
             style="bold",
         )

@@ -4,6 +4,7 @@ import json
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from email.message import Message
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Self
 
@@ -24,8 +25,8 @@ def json_answer(content: object) -> Answer:
     return Answer(json.dumps(content).encode())
 
 
-# A response, or a function that returns one.
-AnswerSource = Answer | Callable[[], Answer]
+# A response, or a function that returns one for the request's headers.
+AnswerSource = Answer | Callable[[Message], Answer]
 
 
 @dataclass
@@ -37,14 +38,14 @@ class FakeHttpServer:
             list are returned in order, and the last one is reused for all further requests.
         requests: The method and path of each request, the oldest first.
         bodies: The bodies of these requests.
-        content_types: The Content-Types of these requests.
+        headers: The headers of these requests.
         identity: The server's identity for TLS, or None if it does not use TLS.
     """
 
     answers: dict[str, AnswerSource | list[AnswerSource]] = field(default_factory=dict)
     requests: list[str] = field(default_factory=list)
     bodies: list[bytes] = field(default_factory=list)
-    content_types: list[str] = field(default_factory=list)
+    headers: list[Message] = field(default_factory=list)
     identity: Identity | None = None
 
     def __enter__(self) -> Self:
@@ -70,11 +71,11 @@ class FakeHttpServer:
     def url(self) -> str:
         return f"{'http' if self.identity is None else 'https'}://127.0.0.1:{self.port}"
 
-    def _answer(self, request: str) -> Answer:
+    def _answer(self, request: str, headers: Message) -> Answer:
         source = self.answers.get(request, Answer(b"nothing here", 404))
         if isinstance(source, list):
             source = source.pop(0) if len(source) > 1 else source[0]
-        return source if isinstance(source, Answer) else source()
+        return source if isinstance(source, Answer) else source(headers)
 
     def _handler(self) -> type[BaseHTTPRequestHandler]:
         fake_server = self
@@ -83,9 +84,9 @@ class FakeHttpServer:
             def answer(self) -> None:
                 request = f"{self.command} {self.path}"
                 fake_server.requests.append(request)
-                fake_server.content_types.append(self.headers.get("Content-Type", ""))
+                fake_server.headers.append(self.headers)
                 fake_server.bodies.append(self.rfile.read(int(self.headers.get("Content-Length", 0))))
-                answer = fake_server._answer(request)
+                answer = fake_server._answer(request, self.headers)
                 self.send_response(answer.status)
                 self.send_header("Content-Length", str(answer.content_length or len(answer.body)))
                 if answer.sha256:

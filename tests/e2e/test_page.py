@@ -55,9 +55,10 @@ CLIENTS = {
 
 @pytest.fixture(scope="module")
 def address_with_clients(tmp_path_factory):
-    """Return the URL of a counter that requires tokens. It runs as with `make run`, separately from the deployment."""
+    """Return the URL of a counter that requires tokens and keys. It runs as with `make run`, not in the cluster."""
     folder, programs = tmp_path_factory.mktemp("run"), etcd_programs.build()
-    with running(folder, programs, unused_port(), COUNTER_CLIENTS=json.dumps(CLIENTS)) as run:
+    variables = {"COUNTER_CLIENTS": json.dumps(CLIENTS), "REQUIRE_IDEMPOTENCY_KEY": "true"}
+    with running(folder, programs, unused_port(), **variables) as run:
         yield f"http://127.0.0.1:{run.port}"
 
 

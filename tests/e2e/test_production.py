@@ -14,10 +14,11 @@ from tools.waiting import wait_for
 
 NAMESPACE = "prod"
 
-# Prints the status of a POST to a URL with a token.
+# Prints the status of a POST to a URL with a token, and with an idempotency key if one is given.
 POST = """
 import sys, urllib.request
-request = urllib.request.Request(sys.argv[1], method="POST", headers={"Authorization": f"Bearer {sys.argv[2]}"})
+headers = {"Authorization": f"Bearer {sys.argv[2]}", **{"Idempotency-Key": key for key in sys.argv[3:]}}
+request = urllib.request.Request(sys.argv[1], method="POST", headers=headers)
 try:
     print(urllib.request.urlopen(request, timeout=15).status)
 except OSError as error:
@@ -38,9 +39,9 @@ def test_production_stack_requires_tokens_and_uploads_backups(system, stranger, 
         command = [sys.executable, "-m", "cli", "status", f"--namespace={NAMESPACE}"]
         return run(command, KUBECONFIG=str(system.layout.kubeconfig))
 
-    def post(counter, sent_token):
+    def post(counter, *token_and_key):
         url = f"http://svc-counter.{NAMESPACE}.svc:8080/increment/{counter}"
-        command = ["exec", stranger["metadata"]["name"], "--", "python", "-c", POST, url, sent_token]
+        command = ["exec", stranger["metadata"]["name"], "--", "python", "-c", POST, url, *token_and_key]
         return int(system.in_namespace("default").kubectl(*command))
 
     with running_garage(tmp_path / "garage", str(system.layout.gateway)) as garage:
@@ -60,7 +61,8 @@ def test_production_stack_requires_tokens_and_uploads_backups(system, stranger, 
         (checkout / "Pulumi.prod.yaml").write_text(json.dumps(stack))
         try:
             assert "warning" not in make("up").lower()
-            assert [post("orders", token), post("tickets", token), post("orders", "0" * 64)] == [200, 403, 401]
+            assert [post("orders", token), post("tickets", token), post("orders", "0" * 64)] == [400, 403, 401]
+            assert post("orders", token, "order-1") == 200
             bucket = garage.client("prod")
             wait_for(
                 "a copy in the bucket", lambda: bucket.list("snapshots").collect() and bucket.list("journal").collect()

@@ -193,6 +193,19 @@ def test_up_waits_for_members_and_prints_address(command, engine, members, monke
     assert "The counter answers at http://[fd00::5]:30180. Try:\n" in capsys.readouterr().out
 
 
+@pytest.mark.usefixtures("engine", "members")
+def test_up_suggests_key_if_one_is_required(command, answers, monkeypatch, capsys):
+    answers["http://127.0.0.1:30180/static"] = {"pod": "counter-1"}
+    load = stack_config.load
+    monkeypatch.setattr(
+        stack_config, "load", lambda name, given: load(name, {**given, "requireIdempotencyKey": "true"})
+    )
+
+    assert command("up", "--context=kind") == 0
+
+    assert "  curl -H 'Idempotency-Key: first-try' http://127.0.0.1:30180/increment\n" in capsys.readouterr().out
+
+
 @pytest.mark.usefixtures("engine")
 def test_up_waits_until_ready_replicas_count(command, members, answers, capsys):
     answers["http://127.0.0.1:30180/static"] = {"pod": "counter-1"}
@@ -416,7 +429,7 @@ def test_stopped_cluster_with_other_deployments_is_kept(command, members, local_
 def last_replica(members):
     """Add a replica that remembers the count, while etcd and the backup service are down. Return its `/status`."""
     status = {"count": None, "remembers_count": True}
-    with FakeHttpServer({"GET /status": lambda: json_answer(status)}) as server:
+    with FakeHttpServer({"GET /status": lambda _: json_answer(status)}) as server:
         members.add_pod("counter", server.port)
         yield status
 
@@ -509,7 +522,7 @@ def test_ambiguous_cluster_is_not_deleted(command, kube, engine, monkeypatch, ca
 def test_destroy_with_yes_prints_the_counters(command, engine, members, capsys):
     members.totals = {"": 1234, "credit-notes": 351}
     members.add_pod("etcd", local_port=0)
-    with FakeHttpServer({"GET /fetch": lambda: json_answer({"value": 1234})}) as server:
+    with FakeHttpServer({"GET /fetch": lambda _: json_answer({"value": 1234})}) as server:
         members.add_pod("counter", server.port)
         assert command("destroy", "--context=kind", "--yes") == 0
 

@@ -1,9 +1,9 @@
 """`make tour`, with a script that stands in for kubectl, and a counter that loses nothing."""
 
-import itertools
 import json
 import re
 import sys
+import threading
 from dataclasses import replace
 
 import pytest
@@ -51,18 +51,17 @@ def test_tour_without_deployment_fails_at_once(monkeypatch, capsys):
 
 @pytest.fixture
 def counter():
-    numbers = itertools.count(1)
-    values = [0]
+    values, lock = {}, threading.Lock()
 
-    def increment():
-        values.append(next(numbers))
-        return json_answer({"value": values[-1]})
+    def increment(headers):
+        with lock:
+            return json_answer({"value": values.setdefault(headers["Idempotency-Key"] or object(), len(values) + 1)})
 
     members = [{"name": f"etcd-{number}", "leads": number == 1, "votes": True} for number in range(3)]
     answers = {
         "GET /static": Answer(b'{"pod": "counter-1"}'),
         "GET /status": json_answer({"members": members}),
-        "GET /fetch": lambda: json_answer({"value": max(values)}),
+        "GET /fetch": lambda _: json_answer({"value": len(values)}),
         "GET /increment": increment,
         "GET /increment?limit=0": Answer(b"{}", 412),
     }
@@ -70,8 +69,8 @@ def counter():
         yield server
 
 
-@pytest.mark.parametrize("service_type", ["NodePort", "ClusterIP"])
-def test_tour_runs_in_a_kind_cluster(counter, home, install, monkeypatch, capsys, service_type):
+@pytest.mark.parametrize(("service_type", "requires_key"), [("NodePort", False), ("ClusterIP", True)])
+def test_tour_runs_in_a_kind_cluster(counter, home, install, monkeypatch, capsys, service_type, requires_key):
     pods = [
         {
             "metadata": {"name": f"{app}-{number}", "labels": {"app.kubernetes.io/name": app, **PART_OF}},
@@ -88,6 +87,7 @@ def test_tour_runs_in_a_kind_cluster(counter, home, install, monkeypatch, capsys
     monkeypatch.setattr("ops.target.Kube", lambda *_: kube)
     config = {"context": "kind-ha-counter", "nodePort": str(counter.port), "kubeconfig": "~/clusters"}
     config |= {"serviceType": "ClusterIP", "nodePort": "1"} if service_type == "ClusterIP" else {}
+    config["requireIdempotencyKey"] = str(requires_key).lower()
     monkeypatch.setattr(
         tour, "target_of", lambda typed, **_options: replace(target_of(typed), config=load("kind", config))
     )
@@ -98,6 +98,8 @@ def test_tour_runs_in_a_kind_cluster(counter, home, install, monkeypatch, capsys
     printed = capsys.readouterr().out
     assert printed.endswith("Not one increment was lost, and none was counted twice.\n")
     assert {*re.findall(r"(?m)^\$ (\w+)", printed)} <= {"kubectl", *packages.PACKAGES}, "a new machine lacks it"
+    requests = zip(counter.requests, counter.headers, strict=True)
+    assert {"Idempotency-Key" in headers for line, headers in requests if line == "GET /increment"} == {requires_key}
     assert (folder / "kubeconfig").read_text() == f"{home}/clusters\n"
     calls = (folder / "calls").read_text().splitlines()
     where = "--context kind-ha-counter --namespace ha-counter"

@@ -39,6 +39,7 @@ class Dependencies:
         is_stopping: Returns whether the replica is shutting down, and so should get no new clients.
         node_and_pod: The names of the replica's `node` and `pod`, which some responses include.
         read_status: Starts to collect the status of the whole system, as JSON.
+        requires_key: Whether an increment without an idempotency key is rejected.
     """
 
     replica: Replica
@@ -48,11 +49,12 @@ class Dependencies:
     metrics: Metrics
     node_and_pod: Mapping[str, str]
     read_status: Callable[[], Future[bytes]]
+    requires_key: bool
 
 
 def create_app(dependencies: Dependencies) -> App:
     replica, clients, node_and_pod = dependencies.replica, dependencies.clients, dependencies.node_and_pod
-    increment = Increment(replica, clients, dependencies.metrics)
+    increment = Increment(replica, clients, dependencies.metrics, requires_key=dependencies.requires_key)
     fetch = Fetch(replica, clients, node_and_pod)
     static = json_body("meaning of life = 42", **node_and_pod)
     openapi_document = Path(__file__).with_name("openapi.json").read_bytes()

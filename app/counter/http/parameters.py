@@ -62,12 +62,17 @@ def limit_and_above(environ: Mapping[str, Any]) -> tuple[int | None, int]:
     return _whole_number(environ, "limit", 0, _MAX_LIMIT), _whole_number(environ, "above", 0, _MAX_ABOVE) or 0
 
 
-def key(environ: Mapping[str, Any]) -> str | None:
-    """Return the request's normalized idempotency key, or None if it has none."""
+def key(environ: Mapping[str, Any], *, is_required: bool) -> str | None:
+    """Return the request's normalized idempotency key, or None if it has none and needs none."""
     header = key_header(environ)
     if header is None:
         if misspelled := environ.get(MISSPELLED_KEY_HEADER):
             raise falcon.HTTPBadRequest(description=f"The header {_quote(misspelled)} must be called Idempotency-Key.")
+        if is_required:
+            raise falcon.HTTPBadRequest(
+                description="not counted: the header Idempotency-Key is missing, and this counter requires it. Send a "
+                "new key with each increment, and the same key with its retries. curl omits a header that is empty."
+            )
         return None
     try:
         return normalized_key(header)

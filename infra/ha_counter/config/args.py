@@ -66,6 +66,7 @@ class HaCounterArgs(TypedDict, total=False):
     counter_memory_limit: Input[str]
     counter_log_level: Input[str]
     key_retention: Input[Duration]
+    require_idempotency_key: Input[bool]
     etcd_members: int
     etcd_tls: bool
     etcd_authorities: str

@@ -45,6 +45,7 @@ class Settings(TypedDict):
     counter_memory_limit: str
     counter_log_level: str
     key_retention: Seconds
+    require_idempotency_key: bool
     etcd_members: int
     etcd_tls: bool
     etcd_authorities: str

@@ -106,6 +106,7 @@ def _pods(shared: SharedArgs, endpoints: Endpoints) -> core.PodTemplateSpecArgs:
             "DATABASE_ROOM": shared.member_volume_size.apply(lambda size: str(sizing.database_capacity(size, memory))),
             "MAX_COUNTERS": str(sizing.max_counters(shared.settings)),
             "KEY_RETENTION": str(shared.settings["key_retention"]),
+            "REQUIRE_IDEMPOTENCY_KEY": "true" if shared.settings["require_idempotency_key"] else "false",
             "LOG_LEVEL": shared.settings["counter_log_level"],
             **(access if clients else {}),
         },

@@ -215,7 +215,10 @@ def test_apply_takes_over_named_fields(kube, server, dry_run, query):
 
     assert kube.apply(CONFIG_MAP, "tests", dry_run=dry_run)["data"] == {"key": "value"}
 
-    assert (server.content_types[-1], json.loads(server.bodies[-1])) == ("application/apply-patch+yaml", CONFIG_MAP)
+    assert (server.headers[-1]["Content-Type"], json.loads(server.bodies[-1])) == (
+        "application/apply-patch+yaml",
+        CONFIG_MAP,
+    )
 
 
 def test_patch_changes_and_removes_named_fields(kube, server):
@@ -224,7 +227,10 @@ def test_patch_changes_and_removes_named_fields(kube, server):
 
     kube.patch(CONFIG_MAP, changes, "tests")
 
-    assert (server.content_types[-1], json.loads(server.bodies[-1])) == ("application/merge-patch+json", changes)
+    assert (server.headers[-1]["Content-Type"], json.loads(server.bodies[-1])) == (
+        "application/merge-patch+json",
+        changes,
+    )
 
 
 def test_delete_removes_owned_objects_first(kube, server):

@@ -25,10 +25,11 @@ class Increment:
     join the same batch. When the batch is counted, Falcon calls `on_get`, which builds the response.
     """
 
-    def __init__(self, replica: Replica, clients: Clients, metrics: Metrics) -> None:
+    def __init__(self, replica: Replica, clients: Clients, metrics: Metrics, *, requires_key: bool) -> None:
         self._replica = replica
         self._clients = clients
         self._metrics = metrics
+        self._requires_key = requires_key
 
     def begin_get(self, environ: Environ, name: str = "") -> Work:
         client = self._clients.identify(environ)
@@ -37,7 +38,8 @@ class Increment:
         parameters.reject_prefetch(environ)
         by = environ[_BY] = parameters.by(environ)
         limit, above = parameters.limit_and_above(environ)
-        return self._replica.increment(name, by or 1, parameters.key(environ), limit, above, client.name)
+        key = parameters.key(environ, is_required=self._requires_key)
+        return self._replica.increment(name, by or 1, key, limit, above, client.name)
 
     def on_get(self, request: falcon.Request, response: falcon.Response, **_name: str) -> None:
         increment = request.env[PENDING]

@@ -25,7 +25,12 @@ def clients():
 
 
 @pytest.fixture
-def dependencies(store, replica, clients, stopping):
+def requires_key():
+    return False
+
+
+@pytest.fixture
+def dependencies(store, replica, clients, stopping, requires_key):
     return Dependencies(
         replica,
         clients,
@@ -34,6 +39,7 @@ def dependencies(store, replica, clients, stopping):
         Metrics(clients=clients.names),
         {"node": "node-1", "pod": "pod-1"},
         read_status=CoalescedRead(lambda _: b'{"count": 0}').submit,
+        requires_key=requires_key,
     )
 
 

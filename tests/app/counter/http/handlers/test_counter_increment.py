@@ -31,6 +31,15 @@ def test_each_increment_has_its_own_value(client):
     assert client.simulate_post("/increment", headers={"Accept": "text/plain"}).text == "4\n"
 
 
+@pytest.mark.parametrize("requires_key", [True])
+@pytest.mark.parametrize(("method", "path"), [("POST", "/increment"), ("GET", "/increment/orders?by=1")])
+def test_increment_without_required_key_is_not_counted(client, method, path):
+    refusal = client.simulate_request(method, path)
+    assert (refusal.status_code, refusal.json["outcome"]) == (400, "not_counted")
+    assert "the header Idempotency-Key is missing" in refusal.json["message"]
+    assert values(client, path, Idempotency_Key="a") + values(client, path, X_Idempotency_Key="b") == [1, 2]
+
+
 def test_each_name_is_a_separate_counter(client):
     longest = f"/increment/{'x' * 100}"
     paths = ["/increment", "/increment/orders", "/increment/orders", longest, "/increment/%41.b_c~d-1", "/increment"]
