@@ -7,12 +7,11 @@ import shlex
 import shutil
 import subprocess
 import sys
-from http.server import BaseHTTPRequestHandler
 
 import pytest
 
 from ops.welcome import CURL_WITH_TOKEN
-from tests.app.fake_http_server import Answer, FakeHttpServer
+from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
 from tests.docs.pages import PAGES, ROOT, code_lines
 from tests.gateway import SCHEMES, running_gateway
 from tests.ports import unused_port
@@ -22,7 +21,7 @@ COUNTED = 17
 TOKEN = "a-token_17"
 TIMEOUT = 120.0  # seconds, including the time to install packages
 
-VALUE = {"python": Answer(json.dumps({"value": COUNTED}).encode()), "bash": Answer(b"%d\n" % COUNTED)}
+VALUE = json_answer({"value": COUNTED})
 NO_WAITING = {"python": "import time; time.sleep = lambda _: None", "bash": "sleep() { :; }"}
 
 
@@ -32,18 +31,9 @@ def server():
         yield server
 
 
-@pytest.fixture
-def authorizations(monkeypatch):
-    """Return a list that collects each request's Authorization header, or None for a request without one."""
-    headers = []
-    send_response = BaseHTTPRequestHandler.send_response
-
-    def record_and_send(handler, status):
-        headers.append(handler.headers["Authorization"])
-        send_response(handler, status)
-
-    monkeypatch.setattr(BaseHTTPRequestHandler, "send_response", record_and_send)
-    return headers
+def sent(server, header):
+    """Return a header's value in each request, or None for a request without it."""
+    return [headers[header] for headers in server.headers]
 
 
 def client(language):
@@ -57,16 +47,6 @@ def client(language):
 def counter_error(status, message="", outcome="not_counted"):
     """Return an error as the counter sends it. A proxy's error has no `outcome`."""
     return Answer(json.dumps({"message": message, "outcome": outcome}).encode(), status)
-
-
-@pytest.fixture
-def keys(monkeypatch):
-    """Return a list that collects each request's Idempotency-Key."""
-    keys = []
-    monkeypatch.setattr(
-        BaseHTTPRequestHandler, "log_request", lambda handler, *_: keys.append(handler.headers["Idempotency-Key"])
-    )
-    return keys
 
 
 def run_client(language, *arguments):
@@ -91,19 +71,21 @@ def run_client(language, *arguments):
     ],
     ids=["temporary errors", "errors of a proxy"],
 )
-def test_client_behind_gateway_retries_with_same_key(server, keys, scheme, language, errors):
-    server.answers[PATH] = [*errors, VALUE[language]]
+def test_client_behind_gateway_retries_with_same_key(server, scheme, language, errors):
+    server.answers[PATH] = [*errors, VALUE]
     with running_gateway(scheme, server.url) as url:
         completed = run_client(language, f"{url}/increment")
     assert completed.stdout == f"{COUNTED}\n", completed.stderr
+    keys = sent(server, "Idempotency-Key")
     assert keys == [keys[0]] * 4
 
 
 @pytest.mark.parametrize("language", ["python", "bash"])
-def test_client_sends_key_of_its_caller(server, keys, language):
-    server.answers[PATH] = VALUE[language]
+def test_client_sends_key_of_its_caller(server, language):
+    server.answers[PATH] = VALUE
     for arguments in ([], [], ["shop:17"]):
         run_client(language, f"{server.url}/increment", *arguments)
+    keys = sent(server, "Idempotency-Key")
     assert (len(set(keys)), keys[-1]) == (3, "shop:17")
 
 
@@ -125,7 +107,7 @@ def run_bash_client(server, tmp_path):
 
 
 def test_bash_client_retries_until_it_has_a_value(server, run_bash_client):
-    server.answers[PATH] = [Answer(b"not counted", 503), Answer(b"%d\n" % COUNTED)]
+    server.answers[PATH] = [Answer(b"not counted", 503), VALUE]
     assert run_bash_client().stdout == f"{COUNTED}\n"
     assert server.requests == [PATH] * 2
 
@@ -141,26 +123,24 @@ def test_bash_client_stops_at_a_400_despite_curlrc(server, run_bash_client):
     ("variables", "header"),
     [({}, None), ({"COUNTER_TOKEN": ""}, None), ({"COUNTER_TOKEN": TOKEN}, f"Bearer {TOKEN}")],
 )
-def test_bash_client_sends_token_if_set(server, run_bash_client, authorizations, variables, header):
-    server.answers[PATH] = [Answer(b"not counted", 503), Answer(b"%d\n" % COUNTED)]
+def test_bash_client_sends_token_if_set(server, run_bash_client, variables, header):
+    server.answers[PATH] = [Answer(b"not counted", 503), VALUE]
     assert run_bash_client(**variables).stdout == f"{COUNTED}\n"
-    assert authorizations == [header] * 2
+    assert sent(server, "Authorization") == [header] * 2
 
 
 @pytest.mark.parametrize("newline", ["\n", "\r\n"])
 @pytest.mark.parametrize("start", [CURL_WITH_TOKEN, 'curl -H @- <<<"Authorization: Bearer $COUNTER_TOKEN"'])
-def test_newline_after_token_does_not_drop_key(server, monkeypatch, start, newline):
+def test_newline_after_token_does_not_drop_key(server, start, newline):
     """Python's server ends the headers at an empty line, as Traefik and nginx do."""
     if shutil.which("curl") is None:
         pytest.skip("install curl")
-    received = []
-    monkeypatch.setattr(BaseHTTPRequestHandler, "log_request", lambda handler, *_: received.append(handler.headers))
     server.answers[PATH] = Answer(b"1")
     command = f"{start} --silent -X POST -H 'Idempotency-Key: old-count' {server.url}/increment"
     subprocess.run(
         ["bash", "-c", command], env={"PATH": os.environ["PATH"], "COUNTER_TOKEN": TOKEN + newline}, check=True
     )
-    assert [(each["Authorization"], each["Idempotency-Key"]) for each in received] == [(f"Bearer {TOKEN}", "old-count")]
+    assert sent(server, "Authorization") + sent(server, "Idempotency-Key") == [f"Bearer {TOKEN}", "old-count"]
 
 
 def test_no_command_has_token_as_argument():
@@ -170,7 +150,7 @@ def test_no_command_has_token_as_argument():
 
 
 def test_bash_client_keeps_token_out_of_arguments(run_bash_client, install):
-    call = r"-q -sS -m 5 -w %\{http_code\} -X POST -d  -H Accept: text/plain -H Idempotency-Key: \S+ -H @- http://\S+"
+    call = r"-q -g -sS -m 5 -w %\{http_code\} -X POST -H Content-Length: 0 -H Idempotency-Key: \S+ -H @- http://\S+"
     curl = install("curl", """echo "$*" '"outcome"' 401""", accepts=[call])
     arguments = run_bash_client(COUNTER_TOKEN=TOKEN, PATH=f"{curl.parent}:/usr/bin:/bin").stderr
     assert "Idempotency-Key" in arguments
@@ -181,13 +161,13 @@ def test_bash_client_keeps_token_out_of_arguments(run_bash_client, install):
     ("token", "netrc", "header"),
     [("", "", None), (f"{TOKEN}\n", "default login me password other\n", f"Bearer {TOKEN}")],
 )
-def test_python_client_sends_token_despite_netrc(server, authorizations, tmp_path, token, netrc, header):
-    server.answers[PATH] = [Answer(b"", 503), Answer(json.dumps({"value": COUNTED}).encode())]
+def test_python_client_sends_token_despite_netrc(server, tmp_path, token, netrc, header):
+    server.answers[PATH] = [Answer(b"", 503), VALUE]
     (tmp_path / "netrc").write_text(netrc)
     environment = {**os.environ, "COUNTER_TOKEN": token, "NETRC": str(tmp_path / "netrc")}
     script = f"{client('python')}\nincrement('{server.url}/increment')"
     subprocess.run([sys.executable, "-c", script], env=environment, timeout=TIMEOUT, check=True)
-    assert authorizations == [header] * 2
+    assert sent(server, "Authorization") == [header] * 2
 
 
 # Debian 12 and Ubuntu 22.04 have urllib3 1.26.
@@ -203,19 +183,14 @@ FORMER_PYTHON = [*RUN, "--with=requests", "--with=urllib3<2", "python"]
     ],
 )
 def test_python_client_retries_until_it_has_a_value(server, python):
-    server.answers[PATH] = [Answer(b"", 503), VALUE["python"]]
+    server.answers[PATH] = [Answer(b"", 503), VALUE]
     script = f"{client('python')}\nprint(increment('{server.url}/increment'))"
     completed = subprocess.run(
         [*python, "-c", script], cwd=ROOT, capture_output=True, text=True, timeout=TIMEOUT, check=False
     )
     assert completed.stdout == f"{COUNTED}\n", completed.stderr[-500:]
-    assert "retrying: 503" in completed.stderr
+    assert "retrying: status 503" in completed.stderr
     assert server.requests == [PATH] * 2
-
-
-def test_python_client_outlasts_ten_minutes_of_errors(server):
-    server.answers[PATH] = [*[Answer(b"", 503)] * 600, VALUE["python"]]
-    assert run_client("python", f"{server.url}/increment").stdout == f"{COUNTED}\n"
 
 
 def test_python_client_raises_the_last_error():

@@ -26,9 +26,15 @@ CLIENTS = {
     "bash": (BASH, BASH_CLIENT + "increment http://127.0.0.1:30180{path}"),
 }
 
+# The walk-through keeps this command of the Go program that ha-counter replaces. It has no idempotency key.
+GO_PROGRAMS_INCREMENT = "curl 127.0.0.1:30180/increment"
+
+# Makes bash drop curl's empty arguments, as Windows PowerShell does.
+WINDOWS_POWERSHELL = 'curl() { for word; do shift; set -- "$@" ${word:+"$word"}; done; command curl "$@"; }'
+
 # For each recipe, its interpreter, code to append, and a pattern for the output.
 RECIPES = {
-    "No gaps": (PYTHON, "print(*database.execute('SELECT number FROM orders').fetchone())", r"\d+"),
+    "No gaps": (PYTHON, "print(*execute('SELECT number FROM orders'))", r"\d+"),
     "Sell 500 tickets": (PYTHON, "take_back(1)", r"\d+"),
     "A series for each year": (PYTHON, "", r"INV-2026-\d{5}"),
     "Continue an old count": (PYTHON, "", r"42\d{3}"),
@@ -48,9 +54,15 @@ def open_replica(own_cluster):
 
 
 @pytest.fixture(scope="module")
+def replica_requiring_keys(own_cluster):
+    with replica_process(own_cluster, REQUIRE_IDEMPOTENCY_KEY="true") as url:
+        yield url
+
+
+@pytest.fixture(scope="module")
 def replica_with_clients(own_cluster):
     clients = json.dumps({"shop": {"tokens": [token_hash(TOKEN)], "count": ["*"], "read": []}})
-    with replica_process(own_cluster, token=TOKEN, COUNTER_CLIENTS=clients) as url:
+    with replica_process(own_cluster, token=TOKEN, COUNTER_CLIENTS=clients, REQUIRE_IDEMPOTENCY_KEY="true") as url:
         yield url
 
 
@@ -96,12 +108,20 @@ def test_every_recipe_is_run():
     assert re.findall(r"(?m)^## (.*)", (ROOT / "docs/numbers.md").read_text()) == [*RECIPES]
 
 
-def test_every_curl_command_succeeds(run, open_replica, tmp_path):
+@pytest.mark.parametrize("shell", ["", WINDOWS_POWERSHELL], ids=["bash", "without empty arguments"])
+def test_every_curl_command_succeeds(run, open_replica, replica_requiring_keys, tmp_path, shell):
     (tmp_path / ".curlrc").write_text("fail\nno-progress-meter\n")
     commands = curl_commands("127.0.0.1:30180")
+    commands.remove(GO_PROGRAMS_INCREMENT)
     assert commands
-    completed = run(open_replica, BASH, "\n".join(["set -ex", *commands]))
-    assert completed.returncode == 0, completed.stderr[-500:]
+    for replica, its_commands in ((replica_requiring_keys, commands), (open_replica, [GO_PROGRAMS_INCREMENT])):
+        completed = run(replica, BASH, "\n".join([shell, "set -ex", *its_commands]))
+        assert completed.returncode == 0, completed.stderr[-500:]
+
+
+def test_gateway_check_reveals_open_counter(run, replica_requiring_keys):
+    completed = run(replica_requiring_keys, BASH, curl_commands("counter.example.com")[-1])
+    assert completed.stdout == "200\n"
 
 
 def test_gateway_check_gets_total_and_401(run, replica_with_clients):

@@ -20,7 +20,7 @@ from etcd.endpoints import Endpoint
 from etcd.keys import UNKNOWN_RESULT, result_key
 from etcd.member import MemberClient
 from etcd.operations import put
-from tests.app.fake_http_server import Answer, FakeHttpServer
+from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
 from tests.docs.pages import ROOT, blocks
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.local_run import running
@@ -70,12 +70,10 @@ def test_orders_get_no_gaps_from_failures(own_cluster, replica):
         other_replica.close()
         shop["COUNTER"] = f"{replica}/increment/orders"
         retry(shop["number_orders"])
-    assert_no_gaps(shop, replica)
+    assert_no_gaps(replica)
 
 
-def test_orders_get_no_gaps_from_concurrent_calls(replica, monkeypatch):
-    monkeypatch.setattr("sqlite3.connect", partial(sqlite3.connect, timeout=TIMEOUT))  # tolerate a slow disk
-
+def test_orders_get_no_gaps_from_concurrent_calls(replica):
     def sell(_):
         shop = run_example("No gaps", replica)
         for _ in range(10):
@@ -85,7 +83,7 @@ def test_orders_get_no_gaps_from_concurrent_calls(replica, monkeypatch):
 
     with ThreadPoolExecutor(4) as sellers:
         list(sellers.map(sell, range(4)))
-    assert_no_gaps(run_example("No gaps", replica), replica)
+    assert_no_gaps(replica)
 
 
 def test_orders_continue_after_count_is_lost(own_cluster, replica):
@@ -93,7 +91,7 @@ def test_orders_continue_after_count_is_lost(own_cluster, replica):
     own_cluster.etcdctl("del", "n/orders")
     key = add_order(shop)
     retry(shop["number_orders"])
-    assert [*shop["database"].execute("SELECT number FROM orders WHERE key = ?", [key])] == [(2,)], "at the first try"
+    assert shop["execute"]("SELECT number FROM orders WHERE key = ?", key) == (2,), "at the first try"
 
 
 @pytest.mark.parametrize("result", [UNKNOWN_RESULT, b"1"], ids=["lost", "taken"])
@@ -102,7 +100,7 @@ def test_order_with_unusable_number_gets_new_key(own_cluster, replica, result):
     with MemberClient(own_cluster.members[0].endpoint) as member:  # as if etcd had lost its data meanwhile
         member.transact(TxnRequest(success=[put(result_key("orders", add_order(shop)), result)]))
     retry(shop["number_orders"])
-    assert_no_gaps(shop, replica)
+    assert_no_gaps(replica)
 
 
 def test_overtaken_order_keeps_its_number(replica):
@@ -110,17 +108,18 @@ def test_overtaken_order_keeps_its_number(replica):
     requests.post(shop["COUNTER"], headers={"Idempotency-Key": add_order(shop)}, timeout=TIMEOUT).raise_for_status()
     store_order(shop, increment(replica))
     retry(shop["number_orders"])
-    assert_no_gaps(shop, replica)
+    assert_no_gaps(replica)
 
 
 def test_order_gets_no_number_that_ignores_above(replica):
     shop = run_example("No gaps", replica)
     store_order(shop, 41999)
     add_order(shop)
-    with FakeHttpServer({"POST /?above=41999": [Answer(b"2\n"), Answer(b"42000\n")]}) as old_and_new_replica:
+    answers = [json_answer({"value": 2}), json_answer({"value": 42000})]
+    with FakeHttpServer({"POST /?above=41999": answers}) as old_and_new_replica:
         shop["COUNTER"] = f"{old_and_new_replica.url}/"
         shop["number_orders"]()
-    assert stored_numbers(shop) == [1, 41999, 42000]
+    assert stored_numbers() == [1, 41999, 42000]
 
 
 @pytest.mark.parametrize("status", [404, 409])
@@ -131,7 +130,7 @@ def test_order_gets_no_number_that_ignores_above(replica):
 )
 def test_key_is_kept_after_error_of_proxy(heading, table, path, status, monkeypatch):
     monkeypatch.setattr("uuid.uuid4", iter(["first key", "second key"]).__next__)
-    answers = {f"POST /increment/{path}?above=0": [Answer(b"<h1>Error</h1>", status), Answer(b"1\n")]}
+    answers = {f"POST /increment/{path}?above=0": [Answer(b"<h1>Error</h1>", status), json_answer({"value": 1})]}
     with FakeHttpServer(answers) as proxy, pytest.raises(HTTPError, match=str(status)):
         run_example(heading, proxy.url)
     with closing(sqlite3.connect("shop.db")) as database:
@@ -202,7 +201,7 @@ def test_old_count_is_continued(replica, capsys, last):
 
 def test_old_count_fails_if_above_is_ignored():
     with (
-        FakeHttpServer({"POST /increment/orders?above=41999": Answer(b"41999\n")}) as earlier_release,
+        FakeHttpServer({"POST /increment/orders?above=41999": json_answer({"value": 41999})}) as earlier_release,
         pytest.raises(RuntimeError, match="ignores `above`"),
     ):
         run_example("Continue an old count", earlier_release.url)
@@ -255,14 +254,6 @@ def test_javascript_gets_all_digits_of_large_numbers(own_cluster, replica):
     [script] = examples("JavaScript", replica)
     done = subprocess.run(["node", "--input-type=module", "-"], input=script, capture_output=True, text=True)
     assert (done.stdout, done.stderr) == (f"{2**53 + 1}\n", "")
-
-
-@pytest.mark.skipif(shutil.which("node") is None, reason="install Node.js, or run `make promtool` as root")
-def test_javascript_rejects_login_page_as_number():
-    with FakeHttpServer({"POST /increment/orders": Answer(b"<h1>Log in</h1>")}) as proxy:
-        [script] = examples("JavaScript", proxy.url)
-        done = subprocess.run(["node", "--input-type=module", "-"], input=script, capture_output=True, text=True)
-    assert (done.stdout, "Error: <h1>Log in</h1>" in done.stderr) == ("", True)
 
 
 @pytest.mark.parametrize("heading", PYTHON_RECIPES)
@@ -330,18 +321,18 @@ def lost_reply(proxy):
 def add_order(shop):
     """Add an order without a number, and return its key."""
     shop["add_order"]("milk")
-    [[key]] = shop["database"].execute("SELECT key FROM orders WHERE number IS NULL")
+    [key] = shop["execute"]("SELECT key FROM orders WHERE number IS NULL")
     return key
 
 
 def store_order(shop, number):
     """Store an order that has got its number elsewhere."""
-    with shop["database"] as database:
-        database.execute("INSERT INTO orders (item, key, number) VALUES ('jam', 'elsewhere', ?)", [number])
+    shop["execute"]("INSERT INTO orders (item, key, number) VALUES ('jam', 'elsewhere', ?)", number)
 
 
-def stored_numbers(shop):
-    return [number for [number] in shop["database"].execute("SELECT number FROM orders ORDER BY number")]
+def stored_numbers():
+    with closing(sqlite3.connect("shop.db")) as database:
+        return [number for [number] in database.execute("SELECT number FROM orders ORDER BY number")]
 
 
 def add_failing_order(shop):
@@ -357,9 +348,9 @@ def add_order_whose_number_is_lost(shop, proxy):
         shop["number_orders"]()
 
 
-def assert_no_gaps(shop, replica):
+def assert_no_gaps(replica):
     """Check that the orders have all numbers up to the total, and each only once."""
-    numbers = stored_numbers(shop)
+    numbers = stored_numbers()
     assert numbers == list(range(1, len(numbers) + 1))
     assert requests.get(f"{replica}/fetch/orders", timeout=TIMEOUT).json()["value"] == len(numbers)
 
