@@ -115,10 +115,10 @@ AT_ONCE = {
 
 @pytest.fixture
 def replica(own_cluster):
-    """Return the URL of a replica that requires idempotency keys, and has neither counters nor keys yet."""
+    """Return the URL of a replica that has neither counters nor idempotency keys yet."""
     for prefix in ("n/", "k"):
         own_cluster.etcdctl("del", "--prefix", prefix)
-    with replica_process(own_cluster, REQUIRE_IDEMPOTENCY_KEY="true") as url:
+    with replica_process(own_cluster) as url:
         yield url
 
 
