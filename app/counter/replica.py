@@ -1,6 +1,7 @@
 """One replica of the counter. Its threads count increments, keep its receipt alive, and delete old results."""
 
 import logging
+import math
 import threading
 import time
 from collections import deque
@@ -90,8 +91,9 @@ class Replica:
         self._key_lookups = CoalescedRead(partial(self._read, read_known_keys), timeout)
         self._stopping = threading.Event()
         self._stop_now = threading.Event()
+        self._last_step_at = -math.inf  # when the counting loop last finished a step without an error
         metrics.add_gauge("counter_epoch", "The count epoch, or 0 if it is not known yet.", lambda: self.count_epoch)
-        metrics.add_gauge("counter_shard_owned", "Whether this replica can count: 1 or 0.", lambda: self.has_receipt)
+        metrics.add_gauge("counter_shard_owned", "Whether this replica can count: 1 or 0.", lambda: self.can_count)
         metrics.add_gauge(
             "counter_waiting_increments", "Increments that are waiting for a batch.", lambda: len(self._inbox)
         )
@@ -119,6 +121,15 @@ class Replica:
     def has_receipt(self) -> bool:
         """Whether this replica has a receipt. Without one, it can't count."""
         return self._counting_loop.receipt is not None
+
+    @property
+    def can_count(self) -> bool:
+        """Whether an increment would be counted now.
+
+        A replica keeps its receipt while etcd has no quorum. But each step of the counting loop needs a quorum, and
+        even an idle replica makes one step per second.
+        """
+        return self.has_receipt and not self.is_etcd_full and time.monotonic() - self._last_step_at < CLIENT_TIMEOUT
 
     @property
     def epoch_state(self) -> EpochState:
@@ -202,7 +213,9 @@ class Replica:
                 if self.has_receipt:
                     self._counting_loop.pacer.wait_for_batch(_RECEIPT_CHECK_INTERVAL, commit_duration)
                 began = time.monotonic()
-                if not self._attempt("count", self._counting_loop.step) or not self.has_receipt:
+                if self._attempt("count", self._counting_loop.step) and self.has_receipt:
+                    self._last_step_at = time.monotonic()
+                else:
                     self._wait_before_retry()
                 commit_duration = time.monotonic() - began
         except _StoppedError:

@@ -47,6 +47,18 @@ def total(replica, name=""):
     return replica.fetch(total_query(name)).result()[total_query(name)].get(name, 0)
 
 
+def test_replica_cannot_count_while_etcd_is_down(start, store, monkeypatch):
+    monkeypatch.setattr(replica_module, "CLIENT_TIMEOUT", 0.5)
+    monkeypatch.setattr(replica_module, "_RECEIPT_CHECK_INTERVAL", 0.01)
+    replica = start()
+    wait_until(lambda: replica.can_count)
+    store.is_down = True
+    wait_until(lambda: not replica.can_count)
+    assert replica.has_receipt
+    store.is_down = False
+    wait_until(lambda: replica.can_count)
+
+
 def test_values_are_unique_and_replicas_share_transactions(start, store, monkeypatch):
     transact = store.transact
 
