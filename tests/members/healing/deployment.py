@@ -366,7 +366,8 @@ class Deployment:
         """Start a new controller, which knows only the record."""
         self._stopping = threading.Event()
         name, observe_backup = f"controller-{secrets.token_hex(4)}", partial(backup_client.observe, BACKUP_URL, None)
-        controller = Controller(name, self.kubernetes, Members(), observe_backup, self._waiting_members, Metrics())
+        metrics = self.controller_metrics = Metrics()
+        controller = Controller(name, self.kubernetes, Members(), observe_backup, self._waiting_members, metrics)
         self._status = controller.status
         self._controller = threading.Thread(target=controller.run, args=(self._stopping,), daemon=True)
         self._controller.start()

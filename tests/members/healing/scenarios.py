@@ -26,6 +26,7 @@ from etcd.member import MemberClient
 from member.data_dir import database_in
 from tests.members.cluster import wait_until
 from tests.members.healing.bucket_scenarios import BUCKET_SCENARIOS
+from tests.members.healing.dashboard_scenario import dashboard
 from tests.members.healing.deployment import PROGRAMS, VOLUME_SIZE, Deployment, isolate
 from tests.members.healing.space_scenarios import SPACE_SCENARIOS
 from tests.members.healing.steps import (
@@ -481,6 +482,7 @@ SCENARIOS = {
         changed_etcd_version,
         undone_update,
         undone_update_without_member,
+        dashboard,
         *SPACE_SCENARIOS,
         *BUCKET_SCENARIOS,
     )

@@ -33,6 +33,7 @@ _ALWAYS = (
     "stored_bucket",
     "taken_bucket_and_restart",
     "mistyped_prefix",
+    "dashboard",
 )
 
 
@@ -42,7 +43,7 @@ _ALWAYS = (
 def test_deployment_heals_by_itself(scenario, programs, request):
     if os.geteuid() != 0 or shutil.which("ip") is None:
         pytest.skip("run `make members` as root, with iproute2 installed")
-    if scenario == "taken_bucket" and shutil.which("promtool") is None:
+    if scenario in ("taken_bucket", "dashboard") and shutil.which("promtool") is None:
         pytest.skip("install promtool, or run `make promtool` as root")
     etcd_programs.build(PREVIOUS_ETCD_MODULE)  # the isolated process below has no network to download it
     if SCENARIOS[scenario] in BUCKET_SCENARIOS:
