@@ -114,9 +114,9 @@ def _classify(error: str, denial_advice: str) -> tuple[Reason, str]:
         return Reason.NO_ANSWER, detail + hint if "UnknownIssuer" in detail else detail
     if "NoSuchBucket" in detail:
         return Reason.NO_BUCKET, f"{detail}. Create it, or correct offsiteUrl"
-    # There is no standard error code for a full bucket. Garage returns 403, Ceph returns QuotaExceeded, and MinIO
-    # returns XMinioStorageFull.
-    if re.search("quota|StorageFull", detail, re.IGNORECASE):
+    # There is no standard error code for a full bucket. Ceph returns QuotaExceeded, and MinIO XMinioStorageFull or
+    # XMinioAdminBucketQuotaExceeded. Garage returns AccessDenied, so only its message tells.
+    if re.search(r"<Code>\w*(QuotaExceeded|StorageFull)</Code>|quota is reached", error):
         return Reason.FULL, detail
     if status.startswith(("401", "403")):
         return Reason.KEYS, f"{detail}. {denial_advice}"
