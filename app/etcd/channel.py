@@ -66,8 +66,9 @@ def open_channel(endpoint: Endpoint) -> grpc.Channel:
     target = f"dns:///{url_host(endpoint.host)}:{endpoint.port}"
     if (identity := endpoint.identity) is None:
         return grpc.insecure_channel(target, options=_OPTIONS)
-    files = (identity.authorities, identity.key, identity.certificate)
-    credentials = grpc.ssl_channel_credentials(*(file.read_bytes() for file in files))
+    credentials = grpc.ssl_channel_credentials(
+        identity.trusted_pem.encode(), identity.key.read_bytes(), identity.certificate.read_bytes()
+    )
     return grpc.secure_channel(
         target, credentials, options=(*_OPTIONS, ("grpc.ssl_target_name_override", _CERTIFICATE_NAME))
     )

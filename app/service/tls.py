@@ -110,13 +110,13 @@ class Identity:
 
     def authority_deadlines(self) -> Deadlines:
         """Return the deadlines of the trusted CAs."""
-        return _deadlines(ssl.create_default_context(cadata=self._trusted_pem).get_ca_certs())
+        return _deadlines(ssl.create_default_context(cadata=self.trusted_pem).get_ca_certs())
 
     def needs_restart(self) -> bool:
         """Return whether `ca.crt` has changed since startup, and a new process would have a valid certificate."""
         restarted = Identity(self.folder)
         try:
-            if restarted._trusted_pem == self._trusted_pem:
+            if restarted.trusted_pem == self.trusted_pem:
                 return False
             restarted.deadlines()  # raises an error if the new CAs reject the certificate
         except (OSError, CertificateError):
@@ -136,13 +136,14 @@ class Identity:
                 raise CertificateError(tls_error_text(error)) from error
 
     @cached_property
-    def _trusted_pem(self) -> str:
+    def trusted_pem(self) -> str:
+        """The content of `ca.crt`, which is read only once."""
         # The line feed makes an empty file an error. Given an empty string, Python would trust the system's CAs.
         return self.authorities.read_text("ascii", errors="ignore") + "\n"
 
     def _context(self, purpose: ssl.Purpose, *, check_hostname: bool = False) -> ssl.SSLContext:
         content = self.certificate.read_bytes() + self.key.read_bytes()
-        return _load_context(self, self._trusted_pem, purpose, content, check_hostname=check_hostname)
+        return _load_context(self, self.trusted_pem, purpose, content, check_hostname=check_hostname)
 
 
 @lru_cache(maxsize=8)

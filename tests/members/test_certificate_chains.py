@@ -15,11 +15,13 @@ from controller.members import Members
 from controller.users import set_up_users
 from counter.status.status import StatusReader
 from etcd.endpoints import Endpoint
+from etcd.member import MemberClient
 from member.command import FirstMember
 from member.standalone_etcd import run_standalone
+from service.tls import parse_identity
 from tests.app.counter.replica_settings import SETTINGS
 from tests.app.identities import Identities
-from tests.members.cluster import wait_until, write_first_epoch
+from tests.members.cluster import TIMEOUT, wait_until, write_first_epoch
 from tests.members.load import increment, retry, running_replicas
 
 
@@ -66,3 +68,15 @@ def test_programs_reach_member_with_chains(issue, start_observed_member, tmp_pat
     member.kill()
     with run_standalone(member.data_dir, FirstMember("etcd0", "https://etcd0:2380", "token"), own) as etcd:
         assert etcd.revision() > 0
+
+
+def test_new_channel_keeps_the_cas_from_startup(start_tls_member, tmp_path):
+    for name in ("ours", "other"):
+        (tmp_path / name).mkdir()
+    identities = Identities(tmp_path / "ours")
+    member = start_tls_member(identities.make("root"))
+    identity = parse_identity(str(identities.make("counter").folder))
+    identity.authorities.write_bytes(Identities(tmp_path / "other").make("root").authorities.read_bytes())
+
+    with MemberClient(Endpoint("127.0.0.1", member.client_port, identity), timeout=TIMEOUT) as client:
+        assert client.status().revision
