@@ -29,6 +29,9 @@ _MIN_FREE_BYTES = 64 << 20
 # A running member keeps the previous one, too, until its next Raft snapshot (`--max-wals` in `command.py`).
 _SEGMENT_BYTES = 64_000_000
 
+# Bytes that a file may take beyond its size, for the file system's own records.
+_DOWNLOAD_MARGIN = 8 << 20
+
 
 class DataDir:
     """A member's data dir, and its previous data dir (`aside`). All methods may raise OSError."""
@@ -79,12 +82,16 @@ class DataDir:
         """Remove the data dir, and keep `aside`."""
         self._remove(self.path)
 
+    def make_space_for_download(self, size: int) -> None:
+        """Ensure that a file of this size fits, and can be restored. Keeps `aside` if the file fits beside it."""
+        self._require_space(2 * size + 2 * _SEGMENT_BYTES, may_remove_aside=True)
+        if self.free_bytes() < size + _DOWNLOAD_MARGIN:
+            self._remove(self.aside)
+
     def make_space_for_restore(self, size: int, *, may_remove_aside: bool) -> None:
         """Ensure that `size` bytes and a new Raft log fit. Removes `aside` only if that is necessary, and enough."""
         needed = size + 2 * _SEGMENT_BYTES
-        available = self.free_bytes() + (_size_of(self.aside) if may_remove_aside else 0)
-        if available < needed:
-            raise OSError(errno.ENOSPC, f"the restore needs {needed >> 20} MiB, but only {available >> 20} are free")
+        self._require_space(needed, may_remove_aside=may_remove_aside)
         if self.free_bytes() < needed:
             self._remove(self.aside)
 
@@ -102,6 +109,11 @@ class DataDir:
 
     def free_bytes(self) -> int:
         return shutil.disk_usage(self.path.parent).free
+
+    def _require_space(self, needed: int, *, may_remove_aside: bool) -> None:
+        available = self.free_bytes() + (_size_of(self.aside) if may_remove_aside else 0)
+        if available < needed:
+            raise OSError(errno.ENOSPC, f"the restore needs {needed >> 20} MiB, but only {available >> 20} are free")
 
     def _empty_old_raft_log(self) -> None:
         """Truncate the segments in `aside`. They can't be deleted, because `epoch_of` of all releases looks for one."""

@@ -65,7 +65,7 @@ def begin_epoch(member: MemberSettings, data_dir: DataDir, order: Begin) -> None
 def _database_of(source: str, member: MemberSettings, data_dir: DataDir) -> Iterator[Path | None]:
     """Yield the file to restore, or None for no data, and ensure that a copy of it fits on the volume.
 
-    A snapshot is downloaded first, and deleted afterwards.
+    A snapshot is downloaded and verified first, and deleted afterwards.
     """
     if not source:
         yield None
@@ -78,8 +78,9 @@ def _database_of(source: str, member: MemberSettings, data_dir: DataDir) -> Iter
     else:
         file = data_dir.sibling("file")
         with web.send(Request(f"{member.backup_url}/files/{source}"), _DOWNLOAD_TIMEOUT, member.identity) as response:
-            data_dir.make_space_for_restore(2 * (response.length or 0), may_remove_aside=True)
+            data_dir.make_space_for_download(response.length or 0)
             web.save(response, file)
+        data_dir.make_space_for_restore(file.stat().st_size, may_remove_aside=True)
         yield file
         file.unlink()
 

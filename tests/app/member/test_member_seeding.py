@@ -1,5 +1,6 @@
 """Preparation of a new epoch's data. `tests/members` tests it with a real etcd."""
 
+import os
 from contextlib import contextmanager, nullcontext
 from unittest.mock import MagicMock, Mock
 
@@ -29,6 +30,22 @@ def test_journal_is_replayed_unless_count_goes_back(server, tmp_path, monkeypatc
     seeding.begin_epoch(member, DataDir(member.data_dir), Begin(2, "token", "a", 1, 0, back))
     assert etcd.replay_journal.called != back
     assert etcd.write.call_args.kwargs["deleted_prefixes"] == ["w/", "v/"], "earlier batches could still be counted"
+
+
+@pytest.mark.parametrize(("free_mebibytes", "is_kept"), [(700, True), (300, False)])
+def test_damaged_download_leaves_old_data_if_it_fits(server, tmp_path, monkeypatch, free_mebibytes, is_kept):
+    """The download and its restored copy would not both fit beside the old data."""
+    server.answers["GET /files/a"] = Answer(b"cut short", content_length=330 << 20, sha256="0" * 64)
+    member = parse_environment(MemberSettings, MEMBER | {"BACKUP_URL": server.url, "DATA_DIR": str(tmp_path / "data")})
+    data_dir = DataDir(member.data_dir)
+    fill_data_dir(data_dir.path, 1)
+    (database := database_in(data_dir.path)).parent.mkdir()
+    database.touch()
+    os.truncate(database, 600 << 20)
+    monkeypatch.setattr(data_dir, "free_bytes", lambda: free_mebibytes << 20)
+    with pytest.raises(WebError, match="damaged download"):
+        seeding.begin_epoch(member, data_dir, Begin(2, "token", "a", 1, 0))
+    assert database_in(data_dir.aside).exists() == is_kept
 
 
 def test_download_timeout_allows_for_largest_snapshot():
