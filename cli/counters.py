@@ -1,19 +1,29 @@
 """`counters` and `delete`: list the counters, and delete them. Both use etcdctl, because the replicas can't delete."""
 
 import json
-from collections.abc import Iterator, Sequence
-from itertools import pairwise
+import math
+from collections.abc import Sequence
+from functools import partial
+from itertools import groupby
 
-from cli.deployed.losses import describe_totals, format_name, format_total
-from cli.deployed.totals import Totals, etcdctl, key_of, range_of, read_stored, totals_in
+from cli.deployed.losses import describe_with_prefix, format_name, format_total
+from cli.deployed.totals import Totals, etcdctl, key_of, read_range, read_stored, totals_in
 from cli.deployment import Deployment
 from ha_counter.errors import CommandError
 from tools.confirmation import confirm
 from tools.steps import Steps
+from tools.waiting import wait_for
 
 # The number of counters to delete at once. etcd loads all keys that one request deletes. If that exhausts a member's
 # memory, it happens again at each start, when the member replays its Raft log.
 _BATCH_SIZE = 5000
+
+# A deleted counter takes twice its space until etcd compacts its history, so deletions pause above this share of
+# etcd's quota. The capacity and its reserve take up to 75 %, and the expiry of idempotency keys may need 15 % more.
+_MAX_QUOTA_SHARE = 0.8
+
+# Seconds to wait for free space. etcd compacts a deletion five to ten minutes later.
+_COMPACTION_TIMEOUT = 900.0
 
 
 def print_counters(deployment: Deployment, prefix: str, output_format: str) -> None:
@@ -62,25 +72,44 @@ def delete_with_prefix(deployment: Deployment, prefix: str, yes: bool) -> None:
             f"no counter's name begins with {prefix!r} in {deployment.location}: "
             f"`{deployment.command('counters')}` lists them"
         )
+    names = [*totals.by_name]
     confirm(
-        f"This deletes all counters whose names begin with {prefix!r} in {deployment.location}:\n"
-        f"{describe_totals(totals)}\nIf one is incremented again, it restarts at 1, and returns duplicate values.",
+        f"This deletes all {len(names):,} counters whose names begin with {prefix!r} in {deployment.location}:\n"
+        f"{describe_with_prefix(totals, prefix)}\n"
+        "If one is incremented again, it restarts at 1, and returns duplicate values.",
         yes,
     )
     deleted = 0
     with Steps([deleting]).shown() as steps, steps.step(deleting) as report:
-        for start, end in _batch_ranges(prefix, [*totals.by_name]):
-            # Without --range, etcdctl waits for two seconds, so that the user can cancel the deletion.
-            deleted += etcdctl(kube, namespace, "del", "--range", start, end).get("deleted", 0)
-            report(f"{deleted:,} of {len(totals.by_name):,}")
+        for first in range(0, len(names), _BATCH_SIZE):
+            progress = f"{deleted:,} of {len(names):,}"
+            if not _has_space(deployment):
+                report(f"{progress}, waiting up to ten minutes for etcd to free their space")
+                description = f"free space in etcd's database. {progress} counters are deleted. Try again later"
+                wait_for(description, partial(_has_space, deployment), _COMPACTION_TIMEOUT)
+            report(progress)
+            deleted += _delete_batch(deployment, names[first : first + _BATCH_SIZE])
     print(f"deleted the counters with the prefix {prefix!r} in {deployment.location}: {deleted:,} in all")
 
 
-def _batch_ranges(prefix: str, sorted_names: Sequence[str]) -> Iterator[tuple[str, str]]:
-    """Split a prefix's range of etcd keys into ranges that each have at most _BATCH_SIZE of these counters."""
-    start, end = range_of(prefix)
-    cuts = map(key_of, sorted_names[_BATCH_SIZE::_BATCH_SIZE])
-    return pairwise([start, *cuts, end])
+def _has_space(deployment: Deployment) -> bool:
+    """Return whether etcd's quota allows more deletions. Before version 3.6, etcd does not report its quota."""
+    statuses = (each["Status"] for each in etcdctl(deployment.kube, deployment.namespace, "endpoint", "status"))
+    return all(status["dbSizeInUse"] < _MAX_QUOTA_SHARE * status.get("dbSizeQuota", math.inf) for status in statuses)
+
+
+def _delete_batch(deployment: Deployment, sorted_names: Sequence[str]) -> int:
+    """Delete these counters, but none that was created between them since they were read. Return how many existed."""
+    kube, namespace = deployment.kube, deployment.namespace
+    current = read_range(kube, namespace, *_range_around(sorted_names))
+    runs = [[*run] for is_confirmed, run in groupby(current.by_name, set(sorted_names).__contains__) if is_confirmed]
+    # Without --range, etcdctl waits for two seconds, so that the user can cancel the deletion.
+    return sum(etcdctl(kube, namespace, "del", "--range", *_range_around(run)).get("deleted", 0) for run in runs)
+
+
+def _range_around(sorted_names: Sequence[str]) -> tuple[str, str]:
+    """Return the smallest range of etcd keys that has these counters. A space sorts before all characters of names."""
+    return key_of(sorted_names[0]), key_of(sorted_names[-1]) + " "
 
 
 def _reject_empty(name: str) -> None:

@@ -1,6 +1,7 @@
 """Text for confirmation prompts that lists the counters that a command would delete, roll back or merge."""
 
 from collections.abc import Sequence
+from itertools import groupby
 
 from cli.deployed import totals
 from cli.deployed.totals import Total, Totals
@@ -21,9 +22,19 @@ def describe_current(deployment: Deployment) -> str:
     return "\n".join(filter(None, [*lines, current.problem]))
 
 
-def describe_totals(listed: Totals) -> str:
-    """Return a table of the first counters and their totals."""
-    return "\n".join(_table([(name, format_total(listed.of(name))) for name in listed.by_name]))
+def describe_with_prefix(listed: Totals, prefix: str) -> str:
+    """Return a table of the counters that have this prefix, and their totals.
+
+    It shows some counters for each character that follows the prefix, so that `shop-1-...` can't hide `shop-10-...`.
+    """
+    groups = {start: [*names] for start, names in groupby(listed.by_name, lambda name: name[: len(prefix) + 1])}
+    shown = _MAX_LISTED if len(listed.by_name) <= _MAX_LISTED else max(_MAX_LISTED // len(groups), 1)
+    lines = []
+    for start, names in groups.items():
+        lines += _table([(name, format_total(listed.of(name))) for name in names[:shown]])
+        if len(names) > shown:
+            lines.append(f"  and {len(names) - shown:,} more that begin with {start!r}")
+    return "\n".join(lines)
 
 
 def describe_difference(current: Totals, restored: Totals, location: str, source: str) -> str:

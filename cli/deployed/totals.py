@@ -78,7 +78,11 @@ def read(kube: Kube, namespace: str, limit: int = 0) -> Totals:
 
 def read_stored(kube: Kube, namespace: str, prefix: str = "", limit: int = 0, member: str = "") -> Totals:
     """Return etcd's totals for the names with this prefix. A limit of 0 means no limit. Raises CommandError."""
-    start, end = range_of(prefix)
+    return read_range(kube, namespace, *range_of(prefix), limit, member)
+
+
+def read_range(kube: Kube, namespace: str, start: str, end: str, limit: int = 0, member: str = "") -> Totals:
+    """Return the totals from the etcd key `start` up to, but excluding, `end`. Raises CommandError."""
     options = [f"--limit={limit or _PAGE_SIZE}", f"--command-timeout={_TIMEOUT}s"]
     by_name: dict[str, int | None] = {}
     while True:
@@ -101,10 +105,10 @@ def range_of(prefix: str) -> tuple[str, str]:
     return key_of(prefix), key_of(prefix) + chr(sys.maxunicode)
 
 
-def etcdctl(kube: Kube, namespace: str, *words: str, member: str = "") -> dict[str, Any]:
+def etcdctl(kube: Kube, namespace: str, *words: str, member: str = "") -> Any:  # noqa: ANN401 - any JSON value
     """Run etcdctl in the pod `member`, by default a ready member, and return its JSON output. Raises CommandError."""
     member = member or first_pod(kube, namespace, "etcd")["metadata"]["name"]
-    return dict(json.loads(kube.execute(namespace, member, "etcd", ["etcdctl", "--write-out=json", *words])))
+    return json.loads(kube.execute(namespace, member, "etcd", ["etcdctl", "--write-out=json", *words]))
 
 
 def totals_in(answer: Mapping[str, Any], field: str) -> dict[str, int | None]:

@@ -1,11 +1,13 @@
 """Reads and deletions of more counters than etcd handles at once."""
 
+import itertools
 from dataclasses import replace
 from unittest.mock import Mock
 
 import pytest
 from aetcd.rpc import TxnRequest
 
+from cli import counters
 from cli.counters import delete_with_prefix
 from cli.deployed import totals
 from counter.protocol import queries
@@ -20,6 +22,7 @@ from tests.members.cluster import TIMEOUT, Cluster, wait_until
 from tests.members.healing.scenarios import PREVIOUS_ETCD_MODULE
 from tests.members.load import running_replicas
 from tools import etcd_programs
+from tools.waiting import wait_for
 
 NAMES = [f"user-{number:05}" for number in range(12_000)]
 
@@ -67,12 +70,16 @@ def test_existing_counters_count_above_the_limit(etcd, monkeypatch):
         assert running.replica.increment("new", key="new").result() is IncrementFailure.NO_ROOM
 
 
-def test_counters_with_prefix_are_deleted_in_batches(etcd, monkeypatch, capsys):
+def deployment_with(etcdctl, monkeypatch):
     monkeypatch.setattr(totals, "first_pod", lambda *_: {"metadata": {"name": "etcd-0"}})
-    deployment = Mock(**{"kube.execute": lambda _namespace, _pod, _container, words: etcd.etcdctl(*words[1:])})
+    return Mock(**{"kube.execute": lambda _namespace, _pod, _container, words: etcdctl(*words[1:])})
+
+
+def test_counters_with_prefix_are_deleted_in_batches(etcd, monkeypatch, capsys):
+    deployment = deployment_with(etcd.etcdctl, monkeypatch)
     revision = etcd.status().revision
 
-    with pytest.raises(CommandError, match="and 9,990 more"):
+    with pytest.raises(CommandError, match="and 999 more that begin with 'user-09'"):
         delete_with_prefix(deployment, "user-0", yes=False)
     delete_with_prefix(deployment, "user-0", yes=True)
 
@@ -81,3 +88,46 @@ def test_counters_with_prefix_are_deleted_in_batches(etcd, monkeypatch, capsys):
     assert etcd.status().revision == revision + 2
     with pytest.raises(CommandError, match="no counter's name begins with 'user-0'"):
         delete_with_prefix(deployment, "user-0", yes=True)
+
+
+def test_prompt_shows_names_that_continue_the_prefix(etcd, monkeypatch):
+    for name in [*(f"shop-1-2026-{month:02}" for month in range(1, 13)), "shop-10-2026-12"]:
+        etcd.etcdctl("put", f"n/{name}", "7")
+
+    with pytest.raises(CommandError, match="and 7 more that begin with 'shop-1-'\n  shop-10-2026-12  7"):
+        delete_with_prefix(deployment_with(etcd.etcdctl, monkeypatch), "shop-1", yes=False)
+
+
+def test_counters_created_during_the_prompt_stay(etcd, monkeypatch):
+    deployment, new_names = (
+        deployment_with(etcd.etcdctl, monkeypatch),
+        ["user-", "user-00007a", "user-11999-", "user-x"],
+    )
+    monkeypatch.setattr(counters, "confirm", lambda *_: [etcd.etcdctl("put", f"n/{name}", "1") for name in new_names])
+
+    delete_with_prefix(deployment, "user-", yes=True)
+
+    assert [*totals.read_stored(deployment.kube, "").by_name] == new_names
+
+
+@pytest.mark.parametrize("quota", [16 << 20, pytest.param(256 << 20, marks=pytest.mark.long)])
+def test_deletion_stays_within_the_quota(start_cluster, monkeypatch, quota):
+    """The counters fill the capacity, and have the longest names. etcd compacts only when the command waits for it."""
+    cluster = start_cluster(f"--quota-backend-bytes={quota}", "--max-txn-ops=1000")
+    deployment, waits = deployment_with(cluster.etcdctl, monkeypatch), []
+    with MemberClient(*cluster.endpoints, timeout=TIMEOUT) as etcd:
+        names = (f"tickets-{number:092}" for number in itertools.count())
+        while etcd.status().sizes.in_use < 0.6 * quota:
+            etcd.transact(TxnRequest(success=[put(keys.total_key(next(names)), b"7") for _ in range(200)]))
+
+        def compact_and_wait(*arguments):
+            waits.append(etcd.compact(etcd.status().revision))
+            wait_for(*arguments)
+
+        monkeypatch.setattr(counters, "wait_for", compact_and_wait)
+        delete_with_prefix(deployment, "tickets-", yes=True)
+
+        etcd.transact(TxnRequest(success=[put(keys.total_key("orders"), b"1")]))
+        assert etcd.status().sizes.file < quota
+    assert waits
+    assert [*totals.read_stored(deployment.kube, "").by_name] == ["orders"]
