@@ -8,6 +8,7 @@ from ha_counter.checks.ownership import STACK_LABEL
 from ha_counter.errors import CommandError
 from tests.control_plane.control_plane import CONTEXT
 from tests.docs.pages import ROOT, RUNBOOK, script, steps
+from tools.waiting import wait_for
 
 KEPT = ("configmap/etcd-cluster", "pvc/data-etcd-0", "pvc/data-etcd-1", "pvc/data-etcd-2")
 
@@ -96,3 +97,16 @@ def test_documented_command_frees_the_released_volume(stack):
     stack.shell(script(steps(RUNBOOK, "The namespace is gone")[3], CONTEXT=CONTEXT, VOLUME=volume.removeprefix("pv/")))
 
     stack.kubectl("wait", volume, "--for=jsonpath={.status.phase}=Available")
+
+
+def test_up_needs_the_documented_service_account(new_stack):
+    for zone in "abc":
+        new_stack.nodes.add(zone)
+    with pytest.raises(CommandError, match=r"offsiteServiceAccount is 'bucket', but namespace .* has no such"):
+        new_stack.apply(offsiteUrl="s3://numbers/prod", offsiteServiceAccount="bucket")
+
+    texts = steps(ROOT / "docs/durability.md", "Without an access key").values()
+    new_stack.shell(script(*texts, CONTEXT=CONTEXT, NAMESPACE=new_stack.namespace, ACCOUNT="bucket"))
+    new_stack.apply()
+
+    wait_for("the backup service's pod", lambda: new_stack.pods("etcd-backup"))

@@ -12,7 +12,7 @@ from ha_counter.checks import node_networks, scheduling
 from ha_counter.config.settings import Settings
 from ha_counter.kube.cluster import Cluster, Object
 from ha_counter.kube.image_loader import loader_command
-from ha_counter.kube.objects import member_count, stateful_set, volume_claims
+from ha_counter.kube.objects import member_count, named, stateful_set, volume_claims
 
 DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
 
@@ -54,7 +54,10 @@ def check_cluster(cluster: Cluster, settings: Settings) -> list[str]:
     scheduling_problems, scheduling_warnings = (
         ([], []) if all_nodes is None else scheduling.check(cluster, settings, all_nodes)
     )
+    # The user's program may create the ServiceAccount, so a preview only warns about it.
+    missing_account = [*_service_account_problems(settings, cluster)]
     if problems := [
+        *(() if pulumi.runtime.is_dry_run() else missing_account),
         *(() if storage_classes is None else _storage_problems(settings, cluster, storage_classes, drivers)),
         *_nfs_problems(settings, nodes, drivers),
         *(() if priority_classes is None else _priority_problems(settings, priority_classes)),
@@ -65,6 +68,7 @@ def check_cluster(cluster: Cluster, settings: Settings) -> list[str]:
         name = f"context {settings['context']!r}" if settings["context"] else "the cluster"
         raise pulumi.RunError("\n  ".join([f"{name} is not ready for the deployment:", *problems]))
     return [
+        *missing_account,
         *scheduling_warnings,
         *_nfs_client_warnings(settings, cluster, nodes),
         *node_networks.warnings(settings, nodes),
@@ -145,6 +149,16 @@ def _priority_problems(settings: Settings, priority_classes: Sequence[Object]) -
     name, names = settings["priority_class_name"], sorted(each["metadata"]["name"] for each in priority_classes)
     if name not in names:
         yield f"priority: there is no PriorityClass {name!r}; create it, or set priorityClassName to one of {names}"
+
+
+def _service_account_problems(settings: Settings, cluster: Cluster) -> Iterator[str]:
+    """Yield a problem if the backup service's ServiceAccount is missing. An update would leave it without a pod."""
+    name, namespace = settings["offsite_service_account"], settings["namespace"]
+    if name and cluster.get(named("ServiceAccount", namespace, name)) is None:
+        yield (
+            f"offsiteServiceAccount is {name!r}, but namespace {namespace} has no such ServiceAccount; create it as "
+            "docs/durability.md#without-an-access-key shows"
+        )
 
 
 def _delivery_problems(settings: Settings) -> Iterator[str]:

@@ -198,7 +198,8 @@ KEYS = {
     ),
     "offsiteSecretAccessKey": Key(matching("the secret of that access key, without spaces", r"[!-~]*"), is_secret=True),
     "offsiteServiceAccount": Key(
-        matching('the name of a ServiceAccount in the namespace, or "" with an access key', f"|{HOST}")
+        matching('the name of a ServiceAccount in the namespace, or "" with an access key', f"|{HOST}"),
+        is_inspected=True,
     ),
     "offsiteFormerOwner": Key(
         matching('PROJECT/STACK, like "ha-counter/prod", or ""', r"|[\w.-]+/[\w.-]+"),
