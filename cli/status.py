@@ -11,7 +11,7 @@ from cli.deployed import cluster_record, replicas, rollouts, totals
 from cli.deployed.losses import format_total
 from cli.deployed.totals import Totals
 from cli.deployment import Deployment
-from ha_counter.checks import scaling, volumes
+from ha_counter.checks import growth_advice, scaling
 from ha_counter.config.bucket import REHEARSAL_NOTICE
 from ha_counter.errors import CommandError
 
@@ -68,8 +68,8 @@ def print_status(deployment: Deployment, output_format: str = "table") -> int:
     """Print the status. Return the exit code: 0 if there are no problems, else 1."""
     problems = [
         *_scaling_problems(deployment),
-        *volumes.missing_stateful_sets(deployment.kube, deployment.namespace),
-        *volumes.unfinished_growth(deployment.kube, deployment.namespace, deployment.flags_for),
+        *growth_advice.missing_stateful_sets(deployment.kube, deployment.namespace),
+        *growth_advice.unfinished_growth(deployment.kube, deployment.namespace, deployment.flags_for),
         *rollouts.problems(deployment.kube, deployment.namespace),
         *lost_nodes.problems(deployment),
         *placement.problems(deployment),

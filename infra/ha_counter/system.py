@@ -37,8 +37,8 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
     inspection = pulumi.Output.unsecret(pulumi.Output.from_input(resolved(settings, inspect_cluster)))
     verified = first_values(settings, inspection, parent)
     member_volume_size = grow_volumes(settings, verified, parent)
-    # The context is known only after the checks that no fixed setting has changed, and that no volume has to shrink.
-    # Everything else needs the context, and so waits for these checks.
+    # The context is known only after the checks that no fixed setting has changed, and that the volumes can get their
+    # sizes. Everything else needs the context, and so waits for these checks.
     context = pulumi.Output.all(verified, member_volume_size).apply(lambda both: str(both[0]["context"]))
     cluster = make_provider("cluster", settings, context, parent, adopts=False)
     # Don't rename this provider, or Pulumi would replace all objects that it has created.

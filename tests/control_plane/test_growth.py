@@ -1,17 +1,22 @@
 """The growth of volumes, with Kubernetes' own API server and StatefulSet controller."""
 
+import json
 import re
 from unittest.mock import patch
 
 import pytest
 
 from cli import replace_member
-from ha_counter.checks import volumes
+from ha_counter.checks import growth_advice, volumes
+from ha_counter.checks.rollouts import is_rolled_out
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Cluster
+from ha_counter.kube.objects import named, stateful_set
+from ha_counter.kube.resizing import resize
 from ha_counter.resources import volume_growth
 from ops.engine.listing import list_resources
 from ops.render import as_stream
+from tests.control_plane.test_quota import ROWS as QUOTAS
 from tests.docs.pages import ROOT, script, steps
 from tests.ops.engine.small_programs import run_isolated
 from tools.waiting import wait_for
@@ -46,11 +51,44 @@ def limits(stack):
 
 
 def steps_left(stack):
-    return [*volumes.unfinished_growth(stack.kube, stack.namespace, stack.target().deployment.flags_for)]
+    return [*growth_advice.unfinished_growth(stack.kube, stack.namespace, stack.target().deployment.flags_for)]
 
 
 def uids(stack, *workloads):
     return {pod.uid for workload in workloads for pod in stack.pods(workload)}
+
+
+def first_claim(stack):
+    return stack.kube.get(named("PersistentVolumeClaim", stack.namespace, "data-etcd-0"))
+
+
+def report_expansion(stack, state):
+    """Report the state of the members' expansion, as the sidecar external-resizer does."""
+    for claim in volumes.read(stack.kube, stack.namespace, "etcd").claims:
+        requests = claim["spec"]["resources"]["requests"]
+        status = json.dumps(
+            {"status": {"allocatedResources": requests, "allocatedResourceStatuses": {"storage": state}}}
+        )
+        stack.kubectl("patch", "pvc", claim["metadata"]["name"], "--subresource=status", "--patch", status)
+
+
+def state_of(stack):
+    """Return all that a growth changes, and the pods."""
+    path = "{.items[*].metadata.uid} {.items[*].spec.resources.requests}"
+    return stack.kubectl("get", "statefulsets,pvc,pods", f"--output=jsonpath={path}")
+
+
+def set_quota(stack, **changes):
+    """Give the namespace the manual's quota. The changes' names have underscores for dots and hyphens."""
+    hard = {name: changes.get(re.sub("[.-]", "_", name), limit) for name, limit, _ in QUOTAS}
+    stack.kube.apply(named("ResourceQuota", stack.namespace, "team") | {"spec": {"hard": hard}}, "tests")
+    wait_for(
+        "the quota applies",
+        lambda: (
+            (quota := stack.kube.get(named("ResourceQuota", stack.namespace, "team")))["status"].get("hard")
+            == quota["spec"]["hard"]
+        ),
+    )
 
 
 def test_volumes_grow_in_place(expansion, stack, members, warnings):
@@ -85,8 +123,7 @@ def test_printed_commands_finish_growth_without_expansion(stack, members, warnin
 
     for_members, for_snapshots = warnings
     assert (limits(stack), [*sizes(stack).values()]) == (SMALL, [1, 1, 1])
-    assert uids(stack, "nfs") < pods
-    stack.up()
+    assert uids(stack, "etcd", "nfs") == pods
     for member in re.findall(r"ha-counter replace-member (\d)", for_members):
         assert f"replace-member {member}" in steps_left(stack)[0]
         replace_member.replace(stack.target().deployment, int(member), yes=True)
@@ -104,12 +141,90 @@ def test_capacity_waits_for_slow_storage_driver(expansion, stack, monkeypatch):
 
     stack.apply(etcdStorage="4Gi")
     assert limits(stack) == SMALL
+    assert re.search("has not begun to expand .* no resizer.* `ha-counter replace-member 0 ", steps_left(stack)[0])
+    report_expansion(stack, "ControllerResizeInProgress")
     assert "still expanding data-etcd-0, data-etcd-1, data-etcd-2" in steps_left(stack)[0]
 
     stack.kubelets.disks.is_resizing = True
     wait_for("larger volumes", lambda: [*sizes(stack).values()] == [4, 4, 4])
     stack.apply()
     assert (limits(stack), steps_left(stack)) == (LARGE, [])
+
+
+def test_growth_begins_only_if_quotas_allow_all_of_it(expansion, stack, members):
+    set_quota(stack)
+    before = state_of(stack)
+    for changes, problem in [
+        ({}, "requests.storage is 4Gi, but must be at least 13Gi"),
+        ({"requests_storage": "10Gi"}, "requests.storage is 10Gi, but must be at least 13Gi"),  # enough for any claim
+        ({"requests_storage": "13Gi"}, "(?s)limits.ephemeral-storage .* 18688Mi.*requests.ephemeral-storage .* 4800Mi"),
+    ]:
+        set_quota(stack, **changes)
+        with pytest.raises(CommandError, match=problem):
+            stack.up(etcdStorage="4Gi")
+    stack.up(etcdStorage="1Gi")
+    assert (state_of(stack), steps_left(stack)) == (before, [])
+
+    set_quota(stack, requests_storage="13Gi", requests_ephemeral_storage="4800Mi", limits_ephemeral_storage="18688Mi")
+    stack.up(etcdStorage="4Gi")
+    assert (limits(stack), steps_left(stack), len(stack.pods("etcd-backup"))) == (LARGE, [], 1)
+
+
+def test_template_of_refused_growth_is_repaired(stack, members, monkeypatch):
+    """Release 1.5.0 left such a template behind if a quota refused the larger claims."""
+    monkeypatch.setattr("cli.deployed.cluster_record.controller_status", lambda *_: members.controller.status)
+    set_quota(stack)
+    resize(stack.kube, stack.kube.get(stateful_set(stack.namespace)), "4Gi")
+    wait_for("adopted pods", lambda: is_rolled_out(stack.kube.get(stateful_set(stack.namespace))))
+    pods = uids(stack, "etcd")
+
+    with pytest.raises(CommandError, match=r"etcd-0 was not replaced: .* exceeded quota"):
+        replace_member.replace(stack.target().deployment, 0, yes=True)
+    stack.up()
+
+    assert volumes.read(stack.kube, stack.namespace, "etcd").wanted_size == "1Gi"
+    assert (steps_left(stack), uids(stack, "etcd")) == ([], pods)
+
+
+def test_size_that_the_driver_refuses_is_corrected(expansion, stack, monkeypatch):
+    stack.kubelets.disks.is_resizing = False
+    with patch.object(volume_growth, "TIMEOUT", 0):
+        stack.apply(etcdStorage="4Ti")
+    report_expansion(stack, "ControllerResizeInfeasible")
+    assert re.search("fails to expand .* to 4Ti, .* lower etcdStorage", steps_left(stack)[0])
+    with pytest.raises(CommandError, match="etcdStorage is '1Gi': it must be more than '1Gi'"):
+        stack.apply(etcdStorage="1Gi")
+
+    def resize_and_start_driver(*arguments):
+        resize(*arguments)
+        stack.kubelets.disks.is_resizing = arguments[1]["kind"] == "StatefulSet"  # after all claims
+
+    monkeypatch.setattr(volume_growth, "resize", resize_and_start_driver)
+    stack.apply(etcdStorage="4Gi")
+    assert (limits(stack), [*sizes(stack).values()], steps_left(stack)) == (LARGE, [4, 4, 4], [])
+
+
+def test_volumes_grow_once_expansion_is_allowed(stack, request):
+    revisions = stack.kubectl("get", "controllerrevisions", "--output=name")
+    stack.apply(etcdStorage="4Gi", snapshotStorage="9Gi")
+    assert stack.kubectl("get", "controllerrevisions", "--output=name") == revisions, "no member has to restart yet"
+
+    request.getfixturevalue("expansion")
+    wait_for("the API server knows", lambda: resize(stack.kube, first_claim(stack), "4Gi", dry_run=True) is None)
+    stack.apply()
+
+    assert [*sizes(stack).values(), *sizes(stack, "nfs").values()] == [4, 4, 4, 9]
+    assert (limits(stack), steps_left(stack)) == (LARGE, [])
+
+
+@pytest.mark.long
+def test_claim_without_volume_is_replaced_after_correction(stack):
+    stack.apply(etcdStorage="4Ti")
+    with patch.object(stack.kubelets.disks, "serve"):  # the driver can't provide such a volume
+        stack.kubectl("delete", "pvc/data-etcd-0", "pod/etcd-0")
+        wait_for("a new claim", lambda: len(sizes(stack)) == 3)
+        stack.apply(etcdStorage="4Gi")
+        assert re.match("data-etcd-0 has no volume.* `ha-counter replace-member 0 [^&]*`", steps_left(stack)[0])
 
 
 @pytest.mark.long
@@ -126,13 +241,14 @@ def test_preview_changes_nothing(expansion, stack):
     assert (stack.kubectl("get", "statefulset/etcd", "--output=jsonpath={.metadata.uid}"), sizes(stack)) == before
 
 
-@pytest.mark.parametrize("changes", [1, *(pytest.param(number, marks=pytest.mark.long) for number in range(2, 6))])
+@pytest.mark.parametrize("changes", [4, *(pytest.param(number, marks=pytest.mark.long) for number in (1, 2, 3, 5))])
 def test_next_up_finishes_interrupted_growth(expansion, stack, changes):
-    """The growth deletes the StatefulSet, creates it, restores its field managers, and expands three claims."""
+    """The growth expands three claims, deletes the StatefulSet, creates it, and restores its field managers."""
     pods, request, done = uids(stack, "etcd"), Cluster.request, []
 
     def interrupted(cluster, method, path, *arguments):
-        if method != "GET" and re.search("statefulsets|persistentvolumeclaims", path) and "dryRun" not in path:
+        is_change = method != "GET" and "dryRun" not in f"{path}{arguments}"
+        if is_change and re.search("statefulsets|persistentvolumeclaims", path):
             if len(done) == changes:
                 raise CommandError("the connection is lost")
             done.append(path)
@@ -140,7 +256,7 @@ def test_next_up_finishes_interrupted_growth(expansion, stack, changes):
 
     with patch.object(Cluster, "request", interrupted), pytest.raises(CommandError, match="the connection is lost"):
         stack.up(etcdStorage="4Gi")
-    assert [*volumes.missing_stateful_sets(stack.kube, stack.namespace), *steps_left(stack)]
+    assert bool([*growth_advice.missing_stateful_sets(stack.kube, stack.namespace)]) == (changes == 4)
 
     stack.apply()
     assert (limits(stack), [*sizes(stack).values()], uids(stack, "etcd")) == (LARGE, [4, 4, 4], pods)

@@ -48,7 +48,7 @@ def test_changed_context_points_to_lost_cluster_steps():
 
 @pytest.mark.parametrize("size", ["512Mi", "4Gi"])
 def test_size_stays_while_cluster_is_unreachable(size):
-    with pytest.raises(CommandError, match=r"only while the cluster can be queried|sizes can't be read"):
+    with pytest.raises(CommandError, match="etcdStorage has been changed, but the volumes' sizes can't be read"):
         run_program({**dev_config(), "etcdStorage": size}, stashed=FIRST)
 
 

@@ -9,7 +9,7 @@ from typing import cast
 
 import pulumi
 
-from ha_counter.checks import placement, scaling, volumes
+from ha_counter.checks import growth_advice, placement, scaling
 from ha_counter.checks.neighbors import describe_foreign_objects
 from ha_counter.checks.ownership import UNKNOWN_OWNER, describe_conflict, find_owner, own_name
 from ha_counter.checks.permissions import describe_missing_namespace, describe_missing_permission
@@ -78,7 +78,7 @@ def inspect_cluster(all_settings: Settings) -> Inspection:
     try:
         for warning in scaling.problems(cluster, namespace, command_flags(context, namespace)):
             pulumi.log.warn(warning)
-        for warning in volumes.missing_stateful_sets(cluster, namespace):
+        for warning in growth_advice.missing_stateful_sets(cluster, namespace):
             pulumi.log.warn(warning)
         for warning in check_cluster(cluster, settings):
             pulumi.log.warn(warning)

@@ -14,7 +14,7 @@ from functools import cached_property
 import pulumi
 from pulumi_kubernetes.apps import v1 as apps
 
-from ha_counter.checks import rollouts, volumes
+from ha_counter.checks import growth_advice, rollouts
 from ha_counter.config.outputs import cluster_address
 from ha_counter.config.settings import Settings
 from ha_counter.errors import CommandError
@@ -98,7 +98,7 @@ class _Watcher:
 
     def require_workloads(self) -> None:
         """Raise pulumi.RunError if the cluster lacks the counter's Deployment or a StatefulSet, and CommandError."""
-        if problems := [*volumes.missing_stateful_sets(self._cluster, self._namespace)]:
+        if problems := [*growth_advice.missing_stateful_sets(self._cluster, self._namespace)]:
             raise pulumi.RunError("\n".join(problems))
         if self._cluster.get(named("Deployment", self._namespace, "counter-deployment")) is None:
             raise pulumi.RunError(

@@ -1,5 +1,6 @@
 """Kubernetes quantities for CPU, memory and storage."""
 
+import math
 import re
 from decimal import Decimal
 
@@ -22,3 +23,8 @@ def parse_quantity(quantity: str) -> Decimal:
 def in_bytes(quantity: str) -> int:
     """Return a quantity of memory or storage in bytes. Raises ValueError if it is invalid."""
     return int(parse_quantity(quantity))
+
+
+def format_bytes(size: int) -> str:
+    """Return a number of bytes as a quantity in Gi, or else in Mi, rounded up."""
+    return f"{size // 1024**3}Gi" if size % 1024**3 == 0 else f"{math.ceil(size / 1024**2)}Mi"

@@ -48,6 +48,14 @@ _BACKUP_MEMORY_FACTOR = 6
 # reserve, must fit into three quarters of it.
 _SNAPSHOT_VOLUME_FACTOR = 22
 
+# Ephemeral storage for logs, which are all that containers write outside their volumes. The kubelet keeps 50 MiB of
+# logs, but rotates them only every 10 s. In that time, a replica that logs each request writes 20 MiB.
+_LOGS_REQUEST = 64 * 1024**2
+_LOGS_LIMIT = 256 * 1024**2
+
+# GKE Autopilot denies pods that request more than 10 GiB of ephemeral storage.
+_MAX_SCRATCH_REQUEST = 9 * 1024**3
+
 
 def quota(volume: int) -> int:
     """Return etcd's quota for a member's volume of this size. With a larger database, etcd accepts no writes.
@@ -72,6 +80,21 @@ def database_capacity(volume: int, memory_limit: str) -> int:
 def max_upload(volume: int) -> int:
     """Return the size of the largest file that a member can restore. It needs the file twice, and a Raft log."""
     return volume // 3
+
+
+def backup_scratch(volume: int) -> tuple[int, int]:
+    """Return the request and the limit for the backup service's scratch space, with member volumes of this size.
+
+    The space is for four copies of the data: two for an upload, one for the etcd process that opens the upload, and one
+    for the last export, which is kept. GKE Autopilot lowers the limit to the request, so the request must cover all
+    four. Each copy is at most a quarter of a member's volume, and that etcd process needs 128 MiB for its Raft log.
+    """
+    return min(volume + 128 * 1024**2, _MAX_SCRATCH_REQUEST), 4 * volume
+
+
+def ephemeral_storage(scratch_request: int = 0, scratch_limit: int = 0) -> dict[str, int]:
+    """Return a container's `requests` and `limits` for ephemeral storage, which is its logs and its scratch space."""
+    return {"requests": _LOGS_REQUEST + scratch_request, "limits": _LOGS_LIMIT + scratch_limit}
 
 
 def max_counters(settings: Settings) -> int:

@@ -72,10 +72,10 @@ class Cluster:
         items = self.request("GET", path, f"{kind}: can't be listed")["items"]
         return [{"apiVersion": api_version, "kind": kind, **item} for item in items or ()]
 
-    def list_if_permitted(self, api_version: str, kind: str) -> Sequence[Object] | None:
-        """Return the objects of a cluster-scoped kind, or None if the account lacks permission to list them."""
+    def list_if_permitted(self, api_version: str, kind: str, namespace: str | None = None) -> Sequence[Object] | None:
+        """Return the objects of one kind, or None if the account lacks permission to list them."""
         try:
-            return self.list(api_version, kind)
+            return self.list(api_version, kind, namespace)
         except RefusedError as error:
             if error.status == HTTPStatus.FORBIDDEN:
                 return None
@@ -87,9 +87,9 @@ class Cluster:
         review = self.request("POST", path, "Permission check", {"spec": {"resourceAttributes": attributes}})
         return bool(review["status"]["allowed"])
 
-    def patch(self, item: Object, changes: Object, manager: str) -> None:
+    def patch(self, item: Object, changes: Object, manager: str, *, dry_run: bool = False) -> None:
         """Change some fields of the live object. None removes a field (a JSON merge patch, RFC 7386)."""
-        path = f"{self.path_of(item)}?{urlencode({'fieldManager': manager})}"
+        path = f"{self.path_of(item)}?{urlencode({'fieldManager': manager})}{'&dryRun=All' if dry_run else ''}"
         self.request("PATCH", path, describe(item), changes, "application/merge-patch+json")
 
     def path_of(self, item: Object) -> str:

@@ -28,9 +28,6 @@ from ha_counter.resources.workloads import (
 _LABELS = labels(Workload.BACKUP, "backup")
 _PORTS = PORTS[Workload.BACKUP]
 
-# Bytes. GKE Autopilot denies pods that request more than 10 GiB of ephemeral storage.
-_MAX_SCRATCH_REQUEST = 9 * 1024**3
-
 
 class Backup(pulumi.ComponentResource):
     """Saves etcd's snapshots. The backup service also serves while etcd is down, because members request data from it
@@ -142,7 +139,8 @@ def _restart_with(access_keys: core.Secret) -> dict[str, pulumi.Output[str]]:
 def _pods(
     shared: SharedArgs, endpoints: Endpoints, claim: pulumi.Input[str], access_keys: core.Secret | None
 ) -> core.PodTemplateSpecArgs:
-    volume_size = in_bytes(shared.settings["etcd_storage"])
+    scratch_request = shared.member_volume_size.apply(lambda size: sizing.backup_scratch(size)[0])
+    scratch_limit = shared.member_volume_size.apply(lambda size: str(sizing.backup_scratch(size)[1]))
     snapshots = core.PersistentVolumeClaimVolumeSourceArgs(claim_name=claim)
     return pod_template(
         shared,
@@ -169,12 +167,8 @@ def _pods(
         },
         mounts={"snapshots": "/snapshots"},
         volumes=[core.VolumeArgs(name="snapshots", persistent_volume_claim=snapshots)],
-        # Space for four copies of the data: two for an upload, one for the etcd process that opens the upload, and one
-        # for the last export, which is kept.
-        scratch={"/scratch": str(volume_size * 4)},
-        # GKE Autopilot lowers the limit to the request, so the request must cover all four copies. Each copy is at most
-        # a quarter of a member's volume, and the etcd process that opens a copy needs 128 MiB for its Raft log.
-        scratch_request=min(volume_size + in_bytes("128Mi"), _MAX_SCRATCH_REQUEST),
+        scratch={"/scratch": scratch_limit},
+        scratch_request=scratch_request,
         # Neither probe depends on etcd or the volume. The backup service keeps serving without them, and restarting it
         # would not repair them.
         readiness=http_probe("/healthz", every=3, failures=3, timeout=3),

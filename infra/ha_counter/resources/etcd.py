@@ -49,7 +49,7 @@ class EtcdCluster(pulumi.ComponentResource):
         services = [self._service("etcd"), *(self._service(name, pod) for pod, name in enumerate(MEMBER_NAMES))]
         self.stateful_set = apps.StatefulSet(
             "etcd",
-            metadata=shared.metadata(_LABELS, "etcd", shared.resolved(_annotations)),
+            metadata=shared.metadata(_LABELS, "etcd", _annotations(shared)),
             # service_name, pod_management_policy, selector and volume_claim_templates are immutable. Changing one would
             # replace the whole StatefulSet, which causes an outage.
             spec=apps.StatefulSetSpecArgs(
@@ -118,14 +118,14 @@ class EtcdCluster(pulumi.ComponentResource):
         )
 
 
-def _annotations(shared: SharedArgs) -> dict[str, str]:
-    start_seconds = sizing.member_start_seconds(shared.settings)
-    return {**AWAIT_ROLLOUT_UNLESS_STOPPED, sizing.START_SECONDS_ANNOTATION: str(start_seconds)}
+def _annotations(shared: SharedArgs) -> dict[str, pulumi.Input[str]]:
+    start_seconds = shared.with_real_size(sizing.member_start_seconds)
+    return {**AWAIT_ROLLOUT_UNLESS_STOPPED, sizing.START_SECONDS_ANNOTATION: start_seconds.apply(str)}
 
 
 def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> core.PodTemplateSpecArgs:
     tls_files = {"CACERT": "ca.crt", "CERT": "tls.crt", "KEY": "tls.key"} if shared.tls_secrets else {}
-    copy_seconds = sizing.member_copy_seconds(shared.settings)
+    copy_seconds = shared.with_real_size(sizing.member_copy_seconds)
     return pod_template(
         shared,
         Workload.ETCD,
@@ -141,8 +141,8 @@ def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> 
             # Without GOMEMLIMIT, Go's heap grows to twice the live memory, even beyond the container's limit.
             "GOMEMLIMIT": str(in_bytes(shared.settings["etcd_memory_limit"]) * 9 // 10),
             "QUOTA": shared.member_volume_size.apply(lambda size: str(sizing.quota(size))),
-            "CATCH_UP_ENTRIES": str(sizing.catch_up_entries(shared.settings)),
-            "HASH_CHECK_INTERVAL": str(sizing.hash_check_interval(shared.settings)),
+            "CATCH_UP_ENTRIES": shared.with_real_size(sizing.catch_up_entries).apply(str),
+            "HASH_CHECK_INTERVAL": shared.with_real_size(sizing.hash_check_interval).apply(str),
             # These variables let you run etcdctl in the container without TLS flags.
             **{f"ETCDCTL_{option}": f"{TLS_FOLDER}/{file}" for option, file in tls_files.items()},
         },
@@ -153,7 +153,9 @@ def _pods(shared: SharedArgs, controller: Controller, backup: Backup | None) -> 
         startup=http_probe("/livez", every=1, failures=24 * 60 * 60, timeout=5),
         # A healthy member on a busy disk may need more than the default timeout of 1 s. A member that has
         # fallen behind does not respond while it loads the leader's data.
-        liveness=http_probe("/livez", every=10, failures=30 + copy_seconds // 10, timeout=5),
+        liveness=http_probe(
+            "/livez", every=10, failures=copy_seconds.apply(lambda seconds: 30 + seconds // 10), timeout=5
+        ),
         readiness=http_probe("/readyz", every=3, failures=3, timeout=5),
         # The member keeps serving until the other members have a quorum without it. If it is the leader, it then
         # requests a snapshot from the backup service.

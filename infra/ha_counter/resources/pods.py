@@ -7,8 +7,9 @@ import pulumi
 from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
+from ha_counter.config import sizing
 from ha_counter.config.node_filter import parse_labels, parse_tolerations
-from ha_counter.config.quantities import in_bytes
+from ha_counter.config.quantities import format_bytes, in_bytes
 from ha_counter.names import PORTS, Workload
 from ha_counter.resources.shared import SharedArgs
 from ha_counter.resources.spread import Spread
@@ -17,11 +18,6 @@ TLS_FOLDER = "/tls"
 
 # The user that the Dockerfile gives its images.
 _USER = 65532
-
-# Ephemeral storage for logs, which are all that containers write outside their volumes. The kubelet keeps 50 MiB of
-# logs, but rotates them only every 10 s. In that time, a replica that logs each request writes 20 MiB.
-_LOGS_REQUEST = "64Mi"
-_LOGS_LIMIT = "256Mi"
 
 # Our pods use their own TLS, and their NetworkPolicies would cut off a service mesh's proxy from its control plane. So
 # the pods opt out of Istio's sidecars, Istio's ambient mode, and Linkerd.
@@ -75,8 +71,8 @@ def pod_template(
     grace_seconds: int,  # includes the time for `pre_stop`
     mounts: Mapping[str, str] = {},  # mount paths, by volume name
     volumes: Sequence[core.VolumeArgs] = (),  # volumes other than a StatefulSet's claim templates
-    scratch: Mapping[str, str] = {},  # size limits of emptyDir volumes, by mount path
-    scratch_request: int = 0,  # bytes of ephemeral storage to request for `scratch`
+    scratch: Mapping[str, pulumi.Input[str]] = {},  # size limits of emptyDir volumes, by mount path
+    scratch_request: pulumi.Input[int] = 0,  # bytes of ephemeral storage to request for `scratch`
     spread: Spread | None = None,
     has_fast_failover: bool = False,
     service_account: pulumi.Input[str] | None = None,  # only the controller gets its token for the Kubernetes API
@@ -88,9 +84,7 @@ def pod_template(
     `workload` determines the image, resources, ports and certificate. Call this function through `SharedArgs.resolved`.
     """
     quantities = cast(Mapping[str, str], shared.settings)
-    # Both emptyDir volumes and logs count as ephemeral storage.
-    disk_request = str(in_bytes(_LOGS_REQUEST) + scratch_request) if scratch_request else _LOGS_REQUEST
-    disk_limit = str(sum(map(in_bytes, [_LOGS_LIMIT, *scratch.values()]))) if scratch else _LOGS_LIMIT
+    disk = pulumi.Output.all(scratch_request, *scratch.values()).apply(lambda sizes: _ephemeral_storage(*sizes))
     all_volumes = [*volumes]
     all_mounts = [core.VolumeMountArgs(name=name, mount_path=path) for name, path in mounts.items()]
     for path, limit in scratch.items():
@@ -120,12 +114,12 @@ def pod_template(
             requests={
                 "cpu": quantities[f"{workload.image}_cpu_request"],
                 "memory": quantities[f"{workload.image}_memory_request"],
-                "ephemeral-storage": disk_request,
+                "ephemeral-storage": disk["requests"],
             },
             limits={
                 "cpu": quantities[f"{workload.image}_cpu_limit"],
                 "memory": quantities[f"{workload.image}_memory_limit"],
-                "ephemeral-storage": disk_limit,
+                "ephemeral-storage": disk["limits"],
             },
         ),
         security_context=core.SecurityContextArgs(
@@ -175,6 +169,11 @@ def pod_template(
     )
 
 
+def _ephemeral_storage(scratch_request: int, *scratch_limits: str) -> dict[str, str]:
+    sizes = sizing.ephemeral_storage(scratch_request, sum(map(in_bytes, scratch_limits)))
+    return {kind: format_bytes(size) for kind, size in sizes.items()}
+
+
 def _variable(name: str, value: str | pulumi.Output[str] | core.EnvVarSourceArgs) -> core.EnvVarArgs:
     if isinstance(value, core.EnvVarSourceArgs):
         return core.EnvVarArgs(name=name, value_from=value)
@@ -194,7 +193,7 @@ def env_from_cpu_limit() -> core.EnvVarSourceArgs:
     return core.EnvVarSourceArgs(resource_field_ref=core.ResourceFieldSelectorArgs(resource="limits.cpu", divisor="1"))
 
 
-def http_probe(path: str, *, every: int, failures: int, timeout: int) -> core.ProbeArgs:
+def http_probe(path: str, *, every: int, failures: pulumi.Input[int], timeout: int) -> core.ProbeArgs:
     """Return a probe that requests `path` on the port `metrics` every `every` seconds, and fails after `failures`
     failed requests in a row.
     """

@@ -48,6 +48,12 @@ class SharedArgs:
         """Call `compute` with these arguments once the settings that it reads are known (see `outputs.resolved`)."""
         return resolved(self.settings, lambda settings: compute(replace(self, settings=settings)))
 
+    def with_real_size(self, compute: Callable[[Settings], _Result]) -> pulumi.Output[_Result]:
+        """Call `compute` with settings in which `etcdStorage` is what the members' volumes hold so far."""
+        return self.member_volume_size.apply(
+            lambda size: resolved({**self.settings, "etcd_storage": str(size)}, compute)
+        )
+
     def url(self, host: str, port: int) -> str:
         """Return the URL at which pods reach a workload or a member."""
         return f"{'https' if self.tls_secrets else 'http'}://{host}:{port}"
@@ -56,7 +62,7 @@ class SharedArgs:
         self,
         labels: Mapping[str, str],
         name: pulumi.Input[str] | None = None,
-        annotations: pulumi.Input[Mapping[str, str]] | None = None,
+        annotations: pulumi.Input[Mapping[str, pulumi.Input[str]]] | None = None,
     ) -> ObjectMetaArgs:
         """Return the metadata of an object in our namespace. Without a name, Pulumi generates one."""
         return ObjectMetaArgs(namespace=self.namespace, name=name, labels=labels, annotations=annotations)
