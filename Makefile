@@ -44,7 +44,7 @@ export: .venv/installed ## export the data to FILE=..., for a later restore in a
 restore: .venv/installed ## restore the data from SNAPSHOT=latest or NAME, from FILE=..., or start empty with EMPTY=yes (YES=1 skips the confirmation prompt; COUNT=back or continue)
 	@$(HA_COUNTER) restore $${FILE:+--file="$$FILE"} $(AGREED) $(if $(filter yes,$(EMPTY)),--empty) $${COUNT:+--count="$$COUNT"} $${SNAPSHOT:+-- "$$SNAPSHOT"}
 
-replace-member: .venv/installed ## replace member N=..., whose node is permanently lost (YES=1 skips the confirmation prompt)
+replace-member: .venv/installed ## replace member N=..., which is permanently lost, or needs another volume (YES=1 skips the confirmation prompt)
 	@$(HA_COUNTER) replace-member $(AGREED) -- "$${N:?specify the member with N=...}"
 
 move-member: .venv/installed ## move member N=... to the best zone and node, without downtime (YES=1 skips the confirmation prompt)

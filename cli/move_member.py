@@ -1,20 +1,13 @@
-"""`move-member`: move a healthy member to the zone and node that the scheduler prefers, without downtime.
+"""`move-member`: move a healthy member to the zone and node that the scheduler prefers, without downtime."""
 
-The member's volume can't be moved, so it is deleted. The member then rejoins like any member that has lost its volume.
-"""
-
+from cli import healthy_member
 from cli.deployed import cluster_record
 from cli.deployment import Deployment
 from cli.placement import print_warning
-from controller.decision import Rule
-from ha_counter.checks import placement, rollouts
+from ha_counter.checks import placement
 from ha_counter.config.node_filter import HOSTNAME, ZONE, Node
 from ha_counter.errors import CommandError
-from ha_counter.kube.cluster import is_ready
-from ha_counter.kube.objects import named, stateful_set
 from tools.confirmation import confirm
-from tools.steps import Steps
-from tools.waiting import wait_for
 
 
 def move(deployment: Deployment, member: int, yes: bool) -> None:
@@ -29,16 +22,12 @@ def move(deployment: Deployment, member: int, yes: bool) -> None:
     old_node = current.member_nodes[member]
     may_stay = old_node["metadata"]["name"] in current.best_nodes_for(member)
     confirm(
-        f"This moves etcd-{member} in {deployment.location}: the member stops, its volume is deleted, and it copies "
-        "the data from the other members. Counting continues, but depends on the other members until then."
+        f"This moves etcd-{member} in {deployment.location}: {healthy_member.EFFECT}"
         + (" No node is better than its current node, so it may be scheduled there again." if may_stay else ""),
         yes,
     )
     _require_safe_move(deployment, member)  # the user may have taken minutes to answer
-    _delete_and_wait_for_node(deployment, member)
-    cluster_record.wait_until_healthy(
-        deployment, condition=lambda: is_ready(kube.get(named("Pod", namespace, f"etcd-{member}")) or {})
-    )
+    healthy_member.replace_volume(deployment, member)
     _check_new_placement(deployment, member, old_node)
 
 
@@ -49,48 +38,23 @@ def _require_safe_move(deployment: Deployment, member: int) -> None:
 
 
 def _blocking_reason(deployment: Deployment, member: int) -> str:
-    kube, namespace = deployment.kube, deployment.namespace
-    current = placement.read(kube, namespace)
-    if current.size < 3:
-        return "there are no other members to keep the count during the move. Set etcdMembers to 3 first"
+    current = placement.read(deployment.kube, deployment.namespace)
+    if reason := healthy_member.blocking_reason(deployment, member):
+        return reason
+    if not healthy_member.may_delete(deployment):
+        return "you need the permission `delete` on pods and PersistentVolumeClaims"
     if not current.prefers_other_zones:
         return "the deployed release does not spread members over zones. Run `pulumi up` first"
-    status = cluster_record.controller_status(deployment)
-    if status["row"] != Rule.ALL_WELL:
-        return f"all members must be healthy, but the controller says: {status['says']}"
-    # Check the pods too, because the controller also reports that all is well during an update or while a member stops.
-    members = kube.get(stateful_set(namespace))
-    if not (members and rollouts.is_rolled_out(members)) or len(current.member_nodes) < current.size:
-        return "all members must be ready, but one is starting, stopping or waiting for an update. Try again later"
-    best_nodes, node = current.best_nodes_for(member), current.member_nodes[member]["metadata"]["name"]
-    if best_nodes == [node]:
+    if len(current.member_nodes) < current.size:
+        return "all members must be ready, but the node of one is gone"
+    node = current.member_nodes[member]["metadata"]["name"]
+    if current.best_nodes_for(member) == [node]:
         cordon = deployment.kubectl_command("cordon", node)
         return (
             f"its node {node} is the best place, so it would be scheduled there again. To move it anyway, first run "
             f"`{cordon}`"
         )
-    if not best_nodes:
-        return "no node would accept it. Uncordon or add a node where the setting `spread` allows another member"
     return ""
-
-
-def _delete_and_wait_for_node(deployment: Deployment, member: int) -> None:
-    """Delete the member's volume claim and pod, and wait until the replacement pod is scheduled."""
-    kube, namespace = deployment.kube, deployment.namespace
-    pod = named("Pod", namespace, f"etcd-{member}")
-    old_uid = (kube.get(pod) or pod)["metadata"].get("uid")
-    # Delete the claim first, or the replacement pod would reuse it. Kubernetes keeps the claim until the old pod has
-    # stopped, and the old pod stops only when the controller agrees.
-    kube.delete(named("PersistentVolumeClaim", namespace, f"data-etcd-{member}"))
-    kube.delete(pod)
-
-    def is_new_pod_scheduled() -> bool:
-        live = kube.get(pod)
-        return live is not None and live["metadata"]["uid"] != old_uid and "nodeName" in live["spec"]
-
-    title = f"etcd-{member} stops, and gets a new volume"
-    with Steps([title]).shown() as steps, steps.step(title):
-        wait_for(f"{title}. For the cause, run `{deployment.command('status')}`", is_new_pod_scheduled)
 
 
 def _check_new_placement(deployment: Deployment, member: int, old_node: Node) -> None:

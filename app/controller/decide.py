@@ -150,7 +150,7 @@ def _replace_member(record: Record, facts: Facts, member: int) -> Decision:
     if claim is None or claim.uid != record.progress.claim_uid:
         new_record = replace(record, progress=replace(record.progress, state=DONE))
         return Decision(Rule.MANUAL_REQUEST, f"replacing etcd-{member}: its old volume is deleted", new_record)
-    message = f"deleting the volume and the pod of etcd-{member}, whose node is permanently lost"
+    message = f"deleting the volume and the pod of etcd-{member}, as requested"
     actions = (DeletePod(member, pod_uid, grace_seconds=0),) if pod_uid else ()
     return Decision(
         Rule.MANUAL_REQUEST,

@@ -29,7 +29,7 @@ def test_help_imports_no_client():
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        (["replace-member", "1"], f"replaces etcd-1 in namespace {NAMESPACE} of context prod"),
+        (["replace-member", "2"], f"replaces etcd-2 in namespace {NAMESPACE} of context prod"),
         (["restore", "latest"], "To confirm without a prompt, pass --yes"),
         (["restore", "--empty", "--yes", "--namespace="], "the value is empty"),
         (["restore", "--empt", "--yes"], "No such option"),
@@ -47,7 +47,7 @@ def test_unconfirmed_or_unclear_command_changes_nothing(run, kube, capsys, words
 def test_confirmation_prompt_goes_to_standard_error(run, capsys, monkeypatch):
     monkeypatch.setattr(sys, "stdin", io.StringIO("n\n"))
     monkeypatch.setattr(sys.stdin, "isatty", lambda: True)
-    assert run("replace-member", "1") == 1
+    assert run("replace-member", "2") == 1
     output = capsys.readouterr()
     assert ("Proceed? [y/N]" in output.err, output.out) == (True, "")
 

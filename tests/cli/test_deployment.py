@@ -23,8 +23,8 @@ def add_deployment(kube, namespace):
 
 
 def test_only_deployment_is_found_and_named(run, kube, capsys):
-    assert run("replace-member", "etcd-1", "--yes") == 0
-    assert kube.manual_requests == [ManualRequest("", RequestKind.REPLACE, member=1)]
+    assert run("replace-member", "etcd-2", "--yes") == 0
+    assert kube.manual_requests == [ManualRequest("", RequestKind.REPLACE, member=2)]
     assert capsys.readouterr().err.startswith(f"in namespace {NAMESPACE} of context prod\n")
 
 
@@ -39,7 +39,7 @@ def test_one_of_several_deployments_must_be_named(run, kube, capsys):
 
 @pytest.mark.parametrize(
     "words",
-    [f"replace-member 1 -n {NAMESPACE}", f"-n {NAMESPACE} replace-member 1", f"-n x replace-member 1 -n {NAMESPACE}"],
+    [f"replace-member 2 -n {NAMESPACE}", f"-n {NAMESPACE} replace-member 2", f"-n x replace-member 2 -n {NAMESPACE}"],
 )
 def test_flags_come_before_or_after_the_command(run, kube, words):
     add_deployment(kube, "tickets")

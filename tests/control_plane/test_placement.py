@@ -2,14 +2,17 @@
 
 import re
 import shlex
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+import yaml
 
-from cli import lost_nodes, move_member
+from cli import healthy_member, lost_nodes, move_member, replace_member
 from cli.deployed import cluster_record
 from cli.placement import problems
 from ha_counter.checks import placement
 from ha_counter.errors import CommandError
+from tests.docs.pages import ROOT, blocks
 from tools.waiting import wait_for
 
 WORKLOADS = ("counter", "etcd", "etcd-controller", "etcd-backup", "nfs")
@@ -95,15 +98,53 @@ def test_move_to_the_same_node_fails(stack, move):
         move(1)
 
 
-def test_unsafe_move_deletes_nothing(stack, members, move):
+def test_unsafe_move_or_replacement_deletes_nothing(stack, members, move):
     disks, pods = dict(stack.kubelets.disks.newest), {pod.uid for pod in stack.pods("etcd")}
     members.is_working = lambda pod: pod.name != "etcd-0"
     wait_for("the controller notices", lambda: "etcd-0" in members.controller.status["says"])
     with pytest.raises(CommandError, match=r"etcd-2 was not moved: all members must be healthy, .*: etcd-0"):
         move(2)
+    with pytest.raises(CommandError, match=r"etcd-2 was not replaced: .* all members must be healthy, .*: etcd-0"):
+        replace_member.replace(stack.target().deployment, 2, yes=True)
 
     assert (stack.kubelets.disks.newest, {pod.uid for pod in stack.pods("etcd")}) == (disks, pods)
     assert "deletionTimestamp" not in stack.kubectl("get", "pvc", "--output=yaml")
+
+
+@pytest.mark.usefixtures("move")
+def test_replaced_member_stops_only_if_controller_agrees(stack, members, monkeypatch):
+    """Another member begins to hang after the command's last check."""
+    replace_volume = healthy_member.replace_volume
+
+    def hang_and_replace(*arguments):
+        members.is_working = lambda pod: pod.name != "etcd-0"
+        replace_volume(*arguments)
+
+    monkeypatch.setattr(healthy_member, "replace_volume", hang_and_replace)
+    with ThreadPoolExecutor(1) as thread:
+        command = thread.submit(replace_member.replace, stack.target().deployment, 2, yes=True)
+        wait_for("the delay", lambda: "delaying the stop of etcd-2" in members.controller.status["says"])
+        members.is_working = lambda pod: True
+        command.result()
+
+    assert ([pod.name for pod in members.stopped], members.quorums_lost) == (["etcd-2"], [])
+
+
+@pytest.mark.usefixtures("move")
+def test_operator_role_replaces_healthy_member(stack, members, kubeconfig, tmp_path):
+    [role] = blocks(ROOT / "docs/command.md", "Permissions")
+    (tmp_path / "role.yaml").write_text(role)
+    stack.kubectl("create", f"--filename={tmp_path / 'role.yaml'}")
+    stack.kubectl("create", "rolebinding", "operator", "--role=ha-counter-operator", "--user=operator")
+    content = yaml.safe_load(kubeconfig.read_text())
+    content["users"][0]["user"]["as"] = "operator"
+    (tmp_path / "kubeconfig").write_text(yaml.safe_dump(content))
+    disk = stack.kubelets.disks.newest["data-etcd-1"]
+
+    replace_member.replace(stack.target(kubeconfig=str(tmp_path / "kubeconfig")).deployment, 1, yes=True)
+
+    assert stack.kubelets.disks.newest["data-etcd-1"] != disk
+    assert members.quorums_lost == []
 
 
 def test_move_without_a_free_zone_is_refused(stack, move):

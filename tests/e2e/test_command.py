@@ -128,7 +128,7 @@ def test_member_is_replaced_while_clients_count(ha_counter, system):
         return system.kubectl("get", "pvc", "data-etcd-1", "--output=jsonpath={.metadata.uid}")
 
     old_volume = volume()
-    with counting(system, "ha-counter replace-member", may_fail=True):
+    with counting(system, "ha-counter replace-member"):
         ha_counter("replace-member", "1", "--yes")
 
     assert volume() != old_volume

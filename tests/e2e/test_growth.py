@@ -9,6 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from kubernetes import client, config
 
+from chaos.faults import leader
+from chaos.processes import stopped
 from local.cluster import binaries
 from tests.control_plane.disks import expand_disks
 from tests.e2e.commands import copy_of_checkout, counting, run
@@ -79,6 +81,17 @@ def test_printed_commands_grow_volumes_while_counting(growing, make):
     )
     with counting(growing, "growth without expansion"):
         for_members, for_snapshots = re.findall(r"can't grow .*? run `(.*?)`", make("up", **LARGER))
+        follower = next(
+            pod for pod in growing.pods("etcd")[1:] if pod["metadata"]["name"] != leader(growing)["metadata"]["name"]
+        )
+        with stopped(growing, follower):
+            wait_for(
+                "the controller notices", lambda: "all is well" not in str(growing.get_json("/status")["controller"])
+            )
+            refusal = run(["bash", "-c", f"{programs}; ! {{ {for_members}; }}"], **growing.layout.environment)
+            assert "etcd-0 was not replaced" in refusal
+        growing.wait_until_healthy()
+        wait_for("all is well", lambda: "all is well" in str(growing.get_json("/status")["controller"]))
         for commands in (for_members, for_snapshots):
             run(["bash", "-c", f"{programs}; {commands}"], **growing.layout.environment)
         wait_for("a new snapshot volume", lambda: sizes(growing.nfs) == ["9Gi"])
