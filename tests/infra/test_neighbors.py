@@ -66,7 +66,7 @@ def test_no_two_services_have_one_selector(run):
 def test_backup_requests_the_scratch_that_it_needs(storage):
     """GKE Autopilot gives a pod only what it requests, and 10 GiB at most."""
     [backup] = pod_templates(run_program({**dev_config(), "etcdStorage": storage}))["etcd-backup"]["spec"]["containers"]
-    request, limit = (int(backup["resources"][kind]["ephemeral-storage"]) for kind in ("requests", "limits"))
+    request, limit = (parse_quantity(backup["resources"][kind]["ephemeral-storage"]) for kind in ("requests", "limits"))
     four_copies = 4 * quota(int(parse_quantity(storage)))
     assert min(four_copies, parse_quantity("9Gi")) < request <= min(limit, parse_quantity("10Gi"))
 
