@@ -37,7 +37,8 @@ def replica_process(cluster: Cluster, app: Path = APP, token: str = "", **variab
     url = f"http://127.0.0.1:{port}"
     with subprocess.Popen([sys.executable, "-m", "counter"], env=environment) as process:
         try:
-            wait_until(lambda: _can_count(url, token), "the replica can count")
+            wait_until(lambda: process.poll() is not None or _can_count(url, token), "the replica can count")
+            assert process.poll() is None, "the replica has exited"
             yield url
         finally:
             process.kill()
