@@ -1,9 +1,4 @@
-"""The JSON API for clients.
-
-Many responses must wait for etcd, so their handlers work in two steps. For a GET, `begin_get` checks the client's
-permissions and starts the work. The server then serves other clients. When the work is done, Falcon calls `on_get`,
-which finds the finished work in the WSGI environment under PENDING.
-"""
+"""The JSON API for clients."""
 
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
@@ -13,10 +8,8 @@ from pathlib import Path
 from typing import NoReturn
 
 import falcon
-from falcon.routing import CompiledRouter
 
 from counter.http.access import Clients, RefusedError
-from counter.http.environ import App, Environ, Work
 from counter.http.handlers.counters import Counters
 from counter.http.handlers.fetch import Fetch
 from counter.http.handlers.healthz import Healthz
@@ -25,9 +18,10 @@ from counter.http.handlers.status import Status
 from counter.http.page.page import Page
 from counter.http.responses import json_body, serialize_error
 from counter.http.telemetry import TelemetryMiddleware
+from counter.http.two_step_app import TwoStepApp
 from counter.metrics import Metrics
 from counter.replica import Replica
-from service.falcon_app import FunctionResource, new_app
+from service.falcon_app import FunctionResource
 
 
 @dataclass(frozen=True)
@@ -52,7 +46,7 @@ class Dependencies:
     requires_key: bool
 
 
-def create_app(dependencies: Dependencies) -> App:
+def create_app(dependencies: Dependencies) -> TwoStepApp:
     replica, clients, node_and_pod = dependencies.replica, dependencies.clients, dependencies.node_and_pod
     increment = Increment(replica, clients, dependencies.metrics, requires_key=dependencies.requires_key)
     fetch = Fetch(replica, clients, node_and_pod)
@@ -70,29 +64,19 @@ def create_app(dependencies: Dependencies) -> App:
         "/static": FunctionResource(lambda: static),
         "/status": Status(clients, dependencies.read_status),
     }
-    router = CompiledRouter()
-    app = new_app(resources, router)
-    app.add_middleware(TelemetryMiddleware(dependencies.metrics))
-    app.set_error_serializer(serialize_error)
-    app.add_sink(_answer_server_options, r"\*")
-    return App(partial(_begin_work, router, dependencies.metrics), app)
+    app = TwoStepApp(resources)
+    app.falcon_app.add_middleware(TelemetryMiddleware(dependencies.metrics))
+    app.falcon_app.add_error_handler(RefusedError, partial(_count_refusal, dependencies.metrics))
+    app.falcon_app.set_error_serializer(serialize_error)
+    app.falcon_app.add_sink(_answer_server_options, r"\*")
+    return app
 
 
-def _begin_work(router: CompiledRouter, metrics: Metrics, environ: Environ) -> Work | None:
-    """Call the handler's `begin_` method for this request. Returns None if the handler has no such method."""
-    route = router.find(environ["PATH_INFO"].removesuffix("/"))
-    if route is None:
-        return None
-    handler, _, fields, _ = route
-    begin = getattr(handler, f"begin_{environ['REQUEST_METHOD'].lower()}", None)
-    try:
-        return begin(environ, **fields) if begin else None
-    except Exception as error:  # the handler re-raises the error when it builds the response
-        if isinstance(error, RefusedError):
-            metrics.request_refused(error.reason)
-        failure: Future[NoReturn] = Future()
-        failure.set_exception(error)
-        return failure
+def _count_refusal(
+    metrics: Metrics, _request: falcon.Request, _response: falcon.Response, error: RefusedError, *_: object
+) -> NoReturn:
+    metrics.request_refused(error.reason)
+    raise error
 
 
 def _answer_server_options(req: falcon.Request, resp: falcon.Response, **_: object) -> None:  # noqa: ARG001

@@ -8,8 +8,8 @@ import threading
 import time
 from collections.abc import Callable
 
-from counter.http.environ import App
 from counter.http.threadless_waitress import Channel, ThreadlessServer
+from counter.http.two_step_app import TwoStepApp
 
 _log = logging.getLogger(__name__)
 
@@ -44,7 +44,7 @@ class Server:
     """Serves one application."""
 
     def __init__(
-        self, app: App, listener: socket.socket, stopping: threading.Event, *, is_shared: bool = False
+        self, app: TwoStepApp, listener: socket.socket, stopping: threading.Event, *, is_shared: bool = False
     ) -> None:
         """Create a server. It starts serving when `run` is called.
 

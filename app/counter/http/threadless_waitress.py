@@ -19,8 +19,9 @@ from waitress import wasyncore
 from waitress.channel import HTTPChannel
 from waitress.task import WSGITask
 
-from counter.http.environ import ARRIVED, MISSPELLED_KEY_HEADER, PARSE_ERROR, PENDING, App
+from counter.http.environ import ARRIVED, MISSPELLED_KEY_HEADER, PARSE_ERROR
 from counter.http.parser import Parser
+from counter.http.two_step_app import TwoStepApp
 from service.http_server import ListeningServer
 
 _OPTIONS = {
@@ -122,12 +123,12 @@ class ThreadlessServer(ListeningServer):
 
     channel_class = Channel
 
-    def __init__(self, app: App, listener: socket.socket, stopping: threading.Event, *, is_shared: bool) -> None:
+    def __init__(self, app: TwoStepApp, listener: socket.socket, stopping: threading.Event, *, is_shared: bool) -> None:
         """See `Server` for the arguments."""
         # `add_task` dispatches. Without a `dispatcher`, waitress would start its threads anyway.
-        super().__init__(app.answer, listener, dispatcher=self, **_OPTIONS)
+        super().__init__(app.falcon_app, listener, dispatcher=self, **_OPTIONS)
         self.stopping = stopping
-        self._begin_work = app.begin_work
+        self._begin_work = app.begin
         self._is_shared = is_shared
         self._ready: deque[Channel] = deque()  # the channels whose work is done
         self._is_awake = False  # whether the loop will look at `_ready` before it waits again
@@ -146,7 +147,7 @@ class ThreadlessServer(ListeningServer):
             return
         channel.task = _Task(channel, channel.requests[0])
         environ = channel.task.get_environment()
-        work = environ[PENDING] = None if environ[PARSE_ERROR] else self._begin_work(environ)
+        work = None if environ[PARSE_ERROR] else self._begin_work(environ)
         if work is None:
             self._mark_ready(channel)
         else:

@@ -4,8 +4,9 @@ import falcon
 
 from counter.http import parameters
 from counter.http.access import Clients, CounterSet
-from counter.http.environ import PENDING, Environ, Work
+from counter.http.environ import Environ
 from counter.http.responses import result
+from counter.http.two_step_app import TwoStepResource, Work
 from counter.protocol.queries import TotalsQuery, page_query, total_query
 from counter.replica import Replica
 
@@ -15,19 +16,19 @@ PAGE_SIZE = 1000
 _QUERIES = "counter.queries"  # a key in the WSGI environment
 
 
-class Counters:
+class Counters(TwoStepResource):
     """Returns the names and totals of the counters that a client may read, a page at a time."""
 
     def __init__(self, replica: Replica, clients: Clients) -> None:
         self._replica = replica
         self._clients = clients
 
-    def begin_get(self, environ: Environ) -> Work:
+    def begin(self, environ: Environ) -> Work:
         queries = environ[_QUERIES] = _page_queries(environ, self._clients.identify(environ).readable)
         return self._replica.fetch_page(queries)
 
-    def on_get(self, request: falcon.Request, response: falcon.Response) -> None:
-        totals_by_query = result(request.env[PENDING])  # includes the queries of other requests
+    def on_get(self, request: falcon.Request, response: falcon.Response, work: Work) -> None:
+        totals_by_query = result(work)  # includes the queries of other requests
         totals: dict[str, int | None] = {}
         for query in request.env[_QUERIES]:
             totals |= totals_by_query[query]
@@ -35,7 +36,7 @@ class Counters:
         response.set_header("X-Count-Epoch", str(self._replica.count_epoch))
         response.data = json.dumps({"counters": page}).encode()
 
-    begin_head, on_head = begin_get, on_get
+    on_head = on_get
 
 
 def _page_queries(environ: Environ, readable: CounterSet) -> list[TotalsQuery]:

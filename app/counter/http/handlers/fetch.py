@@ -4,8 +4,9 @@ import falcon
 
 from counter.http import parameters
 from counter.http.access import Clients
-from counter.http.environ import PENDING, Environ, Work
+from counter.http.environ import Environ
 from counter.http.responses import json_body, respond_with_value, result
+from counter.http.two_step_app import TwoStepResource, Work
 from counter.protocol.queries import total_query
 from counter.replica import Replica
 from etcd.keys import repair_hint
@@ -13,7 +14,7 @@ from etcd.keys import repair_hint
 _QUERY = "counter.query"  # a key in the WSGI environment
 
 
-class Fetch:
+class Fetch(TwoStepResource):
     """Returns a counter's total without incrementing it."""
 
     def __init__(self, replica: Replica, clients: Clients, node_and_pod: Mapping[str, str]) -> None:
@@ -21,19 +22,19 @@ class Fetch:
         self._clients = clients
         self._node_and_pod = node_and_pod
 
-    def begin_get(self, environ: Environ, name: str = "") -> Work:
+    def begin(self, environ: Environ, name: str = "") -> Work:
         client = self._clients.identify(environ)
         parameters.check_name(environ, name)
         client.require_read(name)
         query = environ[_QUERY] = total_query(name)
         return self._replica.fetch(query)
 
-    def on_get(self, request: falcon.Request, response: falcon.Response, name: str = "") -> None:
-        totals_by_query = result(request.env[PENDING])  # includes the queries of other requests
+    def on_get(self, request: falcon.Request, response: falcon.Response, work: Work, name: str = "") -> None:
+        totals_by_query = result(work)  # includes the queries of other requests
         total: int | None = totals_by_query[request.env[_QUERY]].get(name, 0)
         if total is None:
             raise falcon.HTTPServiceUnavailable(description=repair_hint(name))
         body = json_body(f"count value = {total}", **self._node_and_pod, value=total)
         respond_with_value(request, response, total, body, self._replica.count_epoch)
 
-    begin_head, on_head = begin_get, on_get
+    on_head = on_get

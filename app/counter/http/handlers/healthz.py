@@ -4,11 +4,12 @@ from functools import cache
 
 import falcon
 
-from counter.http.environ import PENDING, Environ, Work
+from counter.http.environ import Environ
 from counter.http.responses import json_body, result
+from counter.http.two_step_app import TwoStepResource, Work
 
 
-class Healthz:
+class Healthz(TwoStepResource):
     """The health check. It fails if etcd has no reachable quorum, or if the replica is stopping. It needs no token."""
 
     def __init__(
@@ -19,20 +20,18 @@ class Healthz:
         # Cache the body, because the member count seldom changes, and encoding takes a tenth of the response time.
         self._body_for = cache(lambda members: json_body(f"etcd members = {members}", **node_and_pod))
 
-    def begin_get(self, _environ: Environ) -> Work:
+    def begin(self, _environ: Environ) -> Work:
         return self._count_members()
 
-    begin_head = begin_options = begin_get
-
-    def on_get(self, request: falcon.Request, response: falcon.Response) -> None:
-        response.data = self.response_body(request.env[PENDING])
+    def on_get(self, _request: falcon.Request, response: falcon.Response, work: Future[int]) -> None:
+        response.data = self.response_body(work)
 
     on_head = on_get
 
-    def on_options(self, request: falcon.Request, response: falcon.Response) -> None:
+    def on_options(self, _request: falcon.Request, response: falcon.Response, work: Future[int]) -> None:
         """Return the same status code as GET, because HAProxy's health checks send OPTIONS by default."""
         response.set_header("Allow", "GET, HEAD")
-        self.response_body(request.env[PENDING])
+        self.response_body(work)
 
     def response_body(self, member_count: Future[int]) -> bytes:
         count: int = result(member_count)

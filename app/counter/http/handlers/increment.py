@@ -4,8 +4,9 @@ import falcon
 
 from counter.http import parameters
 from counter.http.access import Clients
-from counter.http.environ import CLIENT_NAME, LOG_FIELDS, PENDING, Environ, Work
+from counter.http.environ import CLIENT_NAME, LOG_FIELDS, Environ
 from counter.http.responses import UnknownOutcomeError, json_body, respond_with_value, result
+from counter.http.two_step_app import TwoStepResource, Work
 from counter.metrics import Metrics
 from counter.protocol.commit import OverLimit
 from counter.protocol.inbox import IncrementFailure, IncrementOutcome, PendingIncrement
@@ -17,13 +18,8 @@ _log = logging.getLogger(__name__)
 _BY = "counter.by"  # a key in the WSGI environment
 
 
-class Increment:
-    """Increments a counter, and returns the increment's value.
-
-    The handler works in two steps, because one event loop serves all clients and must not block on etcd. `begin_get`
-    validates the request, and hands the increment to the replica. The loop then serves other clients, whose increments
-    join the same batch. When the batch is counted, Falcon calls `on_get`, which builds the response.
-    """
+class Increment(TwoStepResource):
+    """Increments a counter, and returns the increment's value. two_step_app.py shows the whole path of a request."""
 
     def __init__(self, replica: Replica, clients: Clients, metrics: Metrics, *, requires_key: bool) -> None:
         self._replica = replica
@@ -31,7 +27,7 @@ class Increment:
         self._metrics = metrics
         self._requires_key = requires_key
 
-    def begin_get(self, environ: Environ, name: str = "") -> Work:
+    def begin(self, environ: Environ, name: str = "") -> Work:
         client = self._clients.identify(environ)
         parameters.check_name(environ, name)
         client.require_count(name)
@@ -41,15 +37,14 @@ class Increment:
         key = parameters.key(environ, is_required=self._requires_key)
         return self._replica.increment(name, by or 1, key, limit, above, client.name)
 
-    def on_get(self, request: falcon.Request, response: falcon.Response, **_name: str) -> None:
-        increment = request.env[PENDING]
-        outcome: IncrementOutcome = result(increment)
-        self._record(request.env, increment)
+    def on_post(self, request: falcon.Request, response: falcon.Response, work: PendingIncrement, **_name: str) -> None:
+        outcome: IncrementOutcome = result(work)
+        self._record(request.env, work)
         if isinstance(outcome, IncrementFailure):
-            raise _http_error(outcome, increment.name, is_etcd_full=self._replica.is_etcd_full)
+            raise _http_error(outcome, work.name, is_etcd_full=self._replica.is_etcd_full)
         if isinstance(outcome, OverLimit):
-            raise OverLimitError(outcome.total, increment)
-        if increment.is_replayed:
+            raise OverLimitError(outcome.total, work)
+        if work.is_replayed:
             response.set_header("Idempotent-Replayed", "true")
         if by := request.env[_BY]:
             body = json_body(f"count value = {outcome}", value=outcome, first=outcome - by + 1)
@@ -57,7 +52,7 @@ class Increment:
             body = b'{"content": "count value = %d", "message": "Status OK", "value": %d}' % (outcome, outcome)
         respond_with_value(request, response, outcome, body, self._replica.count_epoch)
 
-    begin_post, on_post = begin_get, on_get
+    on_get = on_post
 
     def _record(self, environ: Environ, increment: PendingIncrement) -> None:
         """Record a settled increment in the metrics, and add its details to the request's debug log line."""

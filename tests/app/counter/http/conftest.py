@@ -7,7 +7,7 @@ from counter.coalesced_read import CoalescedRead
 from counter.http import server
 from counter.http.access import Clients
 from counter.http.api import Dependencies, create_app
-from counter.http.environ import ARRIVED, PENDING
+from counter.http.environ import ARRIVED
 from counter.metrics import Metrics
 from tests.app.counter.http.running_server import RunningServer
 from tests.app.counter.http.validating_client import ValidatingClient
@@ -49,8 +49,9 @@ def client(dependencies):
     app = create_app(dependencies)
 
     def call_app(environ, start_response):
-        extra_environ = {ARRIVED: time.monotonic(), PENDING: app.begin_work(environ)}
-        return app.answer(environ | extra_environ, start_response)
+        environ[ARRIVED] = time.monotonic()
+        app.begin(environ)
+        return app.falcon_app(environ, start_response)
 
     return ValidatingClient(call_app)
 

@@ -7,12 +7,11 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from email.message import Message
 
-from counter.http.environ import PENDING, App
 from counter.http.responses import serialize_error
 from counter.http.server import Server
 from counter.http.telemetry import TelemetryMiddleware
+from counter.http.two_step_app import TwoStepApp, TwoStepResource
 from counter.metrics import Metrics
-from service.falcon_app import new_app
 from service.sockets import listen
 from tests.waiting import TIMEOUT, wait_until
 
@@ -25,9 +24,16 @@ class Quick:
         response.data = request.stream.read()
 
 
-class Slow:
-    def on_get(self, request, response):
-        response.data = request.env[PENDING].result()
+class Slow(TwoStepResource):
+    def __init__(self, futures):
+        self._futures = futures
+
+    def begin(self, _environ):
+        self._futures.append(Future())
+        return self._futures[-1]
+
+    def on_get(self, _request, response, work):
+        response.data = work.result()
 
 
 class Large:
@@ -55,20 +61,20 @@ class RunningServer:
     def __init__(self, listener=None):
         self.slow_work = []
         self.metrics = Metrics()
-        app = new_app(
-            {"/quick": Quick(), "/slow": Slow(), "/large": Large(), "/url": Url(), "/invalid": InvalidHeader()}
+        app = TwoStepApp(
+            {
+                "/quick": Quick(),
+                "/slow": Slow(self.slow_work),
+                "/large": Large(),
+                "/url": Url(),
+                "/invalid": InvalidHeader(),
+            }
         )
-        app.add_middleware(TelemetryMiddleware(self.metrics))
-        app.set_error_serializer(serialize_error)
-        self.server = Server(App(self._begin, app), listener or listen(0), threading.Event())
+        app.falcon_app.add_middleware(TelemetryMiddleware(self.metrics))
+        app.falcon_app.set_error_serializer(serialize_error)
+        self.server = Server(app, listener or listen(0), threading.Event())
         self.thread = threading.Thread(target=self.server.run, daemon=True)
         self.thread.start()
-
-    def _begin(self, environ):
-        if environ["PATH_INFO"] != "/slow":
-            return None
-        self.slow_work.append(Future())
-        return self.slow_work[-1]
 
     def connect(self):
         return Client(socket.create_connection(("127.0.0.1", self.server.port), timeout=TIMEOUT))

@@ -7,7 +7,7 @@ from dataclasses import replace
 from unittest.mock import Mock
 
 import pytest
-from falcon.inspect import inspect_routes
+from falcon.inspect import inspect_compiled_router
 from prometheus_client import generate_latest
 
 from counter.http.access import Clients, parse_clients, token_hash
@@ -90,7 +90,7 @@ def send(dependencies):
 
 
 def test_every_route_has_a_rule(dependencies):
-    assert {route.path for route in inspect_routes(create_app(dependencies).answer)} == RULES.keys()
+    assert {route.path for route in inspect_compiled_router(create_app(dependencies)._router)} == RULES.keys()
 
 
 @pytest.mark.parametrize("route", RULES)

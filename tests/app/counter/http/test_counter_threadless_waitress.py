@@ -16,11 +16,11 @@ from waitress import wasyncore
 from waitress.adjustments import Adjustments
 
 from counter.http import threadless_waitress
-from counter.http.environ import App
 from counter.http.parser import Parser
 from counter.http.threadless_waitress import Channel, ThreadlessServer
+from counter.http.two_step_app import TwoStepApp
 from service import http_server
-from service.falcon_app import FunctionResource, new_app
+from service.falcon_app import FunctionResource
 from service.sockets import listen
 from tests.app.counter.http.running_server import GET, Client
 from tests.waiting import TIMEOUT
@@ -49,7 +49,7 @@ def get_body():
 @pytest.fixture
 def stepped(is_shared, get_body):
     """A server whose loop runs only when the test calls `serve_once`."""
-    app = App(lambda _: None, new_app({"/quick": FunctionResource(get_body)}))
+    app = TwoStepApp({"/quick": FunctionResource(get_body)})
     server = ThreadlessServer(app, listen(0, "127.0.0.1"), threading.Event(), is_shared=is_shared)
     yield server
     wasyncore.close_all(server._map)
@@ -80,7 +80,7 @@ def test_error_inside_waitress_has_unknown_outcome(running):
 
 def test_no_worker_threads_are_started():
     with patch.object(threading.Thread, "start") as start:
-        server = ThreadlessServer(App(Mock(), Mock()), listen(0), threading.Event(), is_shared=False)
+        server = ThreadlessServer(TwoStepApp({}), listen(0), threading.Event(), is_shared=False)
     wasyncore.close_all(server._map)
     start.assert_not_called()
 

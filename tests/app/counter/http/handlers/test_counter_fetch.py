@@ -1,3 +1,4 @@
+from concurrent.futures import Future
 from unittest.mock import Mock
 
 import pytest
@@ -36,7 +37,9 @@ def test_client_accepting_text_gets_bare_number(client, accept, content_type):
 
 
 def test_refusal_by_etcd_is_explained_only_in_log(client, replica, monkeypatch, caplog):
-    monkeypatch.setattr(replica, "fetch", Mock(side_effect=EtcdRefusedError("a secret")))
+    read = Future()
+    read.set_exception(EtcdRefusedError("a secret"))
+    monkeypatch.setattr(replica, "fetch", Mock(return_value=read))
     result = client.simulate_get("/fetch")
     assert (result.status_code, "secret" in result.text, "secret" in caplog.text) == (503, False, True)
 
