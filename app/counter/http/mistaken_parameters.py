@@ -9,12 +9,10 @@ import json
 import re
 from collections.abc import Mapping
 from difflib import get_close_matches
-from io import BytesIO
 from typing import Any
 from urllib.parse import parse_qsl, unquote_plus
 
 import falcon
-from falcon.media import MultipartFormHandler
 
 from counter.http.idempotency_key import is_key_name
 from service.falcon_app import MAX_QUOTED
@@ -63,13 +61,18 @@ _SEPARATOR = re.compile(r"[&?;]|(?:\\|%5C)u0026", re.IGNORECASE)
 # A name and its value, with any punctuation around the name: `limit=2`, but also ` limit[]=2` and `amp;limit:2`.
 _LOOSE_PARAMETER = re.compile(r"(?:\W|amp;)*([A-Za-z][A-Za-z_-]{0,30})\W+(.*)", re.DOTALL)
 
+# The parameters of a multipart form's Content-Type, and of each part's Content-Disposition. Quotes are optional.
+_BOUNDARY = re.compile(r';\s*boundary="?([^";]{1,70})', re.IGNORECASE)
+_PART_NAME = re.compile(r';\s*name="?([^";\r]+)', re.IGNORECASE)
+
 
 def reject_mistaken_parameters(environ: Mapping[str, Any], body: bytes) -> None:
     """Raise HTTPBadRequest if the client apparently intended a parameter that would be ignored."""
     parameters = parse_qsl(environ["QUERY_STRING"], keep_blank_values=True)
     names = {name.lower() for name, _ in parameters}
+    unknown_names = names - _OTHER_NAMES.keys()
     for name, value in _loose_parameters(environ["QUERY_STRING"]):
-        is_alone = names - _OTHER_NAMES.keys() == {name.lower()}
+        is_alone = unknown_names == {name.lower()}
         intended = _intended_parameter(name, is_alone=is_alone) if _is_whole_number(value) else None
         if not intended or intended in names:
             continue
@@ -152,13 +155,17 @@ def _content(body: bytes, content_type: str) -> object:
         return json.loads(body)
     except (ValueError, RecursionError):
         pass
-    if not content_type.lower().startswith("multipart/form-data"):
-        return dict(parse_qsl(body.decode(errors="replace"), keep_blank_values=True))
-    try:
-        parts = MultipartFormHandler().deserialize(BytesIO(body), content_type, len(body))
-        return {part.name: part.get_data().decode(errors="replace") for part in parts if part.name}
-    except (ValueError, falcon.HTTPError):
-        return None
+    text = body.decode(errors="replace")
+    if content_type.lower().startswith("multipart/form-data"):
+        return _multipart_fields(text, content_type)
+    return dict(parse_qsl(text, keep_blank_values=True))
+
+
+def _multipart_fields(text: str, content_type: str) -> dict[str, str]:
+    """Return a multipart form's values by name. Falcon's parser takes quadratic time on quoted semicolons."""
+    boundary = _BOUNDARY.search(content_type)
+    parts = [part.partition("\r\n\r\n") for part in text.split(f"--{boundary[1]}")[1:-1]] if boundary else []
+    return {name[1]: value for headers, _, value in parts if (name := _PART_NAME.search(headers))}
 
 
 def _is_whole_number(value: object) -> bool:
