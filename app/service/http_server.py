@@ -1,6 +1,10 @@
 """The waitress server for low-traffic ports. The client port shares its parser and its base class."""
 
+import errno
+import logging
+import math
 import socket
+import time
 from collections import Counter
 from typing import Any
 
@@ -8,7 +12,9 @@ from waitress.channel import HTTPChannel
 from waitress.parser import HTTPRequestParser, ParsingError
 from waitress.server import TcpWSGIServer
 
-from service.sockets import listen
+from service.sockets import ACCEPT_PAUSE, listen
+
+_log = logging.getLogger(__name__)
 
 MAX_CONNECTIONS = 50
 
@@ -33,6 +39,21 @@ class ListeningServer(TcpWSGIServer):  # type: ignore[misc]
         """`options` are passed to waitress."""
         sockinfo = (listener.family, listener.type, listener.proto, listener.getsockname())
         super().__init__(app, _sock=listener, bind_socket=False, sockinfo=sockinfo, **options)
+        self._paused_until = -math.inf
+
+    def accept(self) -> object:
+        """Pause at the limit of open files. The connection stays in the backlog, so waitress's loop would spin."""
+        try:
+            return super().accept()
+        except OSError as error:
+            if error.errno not in (errno.EMFILE, errno.ENFILE):
+                raise
+            _log.warning("can't accept connections on port %s: %s", self.effective_port, error.strerror)
+            self._paused_until = time.monotonic() + ACCEPT_PAUSE
+            return None
+
+    def is_out_of_files(self) -> bool:
+        return time.monotonic() < self._paused_until
 
 
 class _Channel(HTTPChannel):  # type: ignore[misc]
@@ -55,6 +76,9 @@ class HttpServer(ListeningServer):
         """Listen on the port, and serve once `run` is called. `options` are passed to waitress. Raises OSError."""
         limit = 2 * MAX_CONNECTIONS  # never reached, because `handle_accept` closes old connections
         super().__init__(app, listen(port, address), connection_limit=limit, asyncore_use_poll=True, **options)
+
+    def readable(self) -> bool:
+        return super().readable() and not self.is_out_of_files()
 
     def handle_accept(self) -> None:
         """Accept a connection. Above the limit, close the longest-idle connection of the host that has the most."""

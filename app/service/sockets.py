@@ -3,6 +3,9 @@
 import resource
 import socket
 
+# Seconds for which a server accepts no connections after the process has run out of file descriptors.
+ACCEPT_PAUSE = 0.5
+
 
 def listen(port: int, address: str = "") -> socket.socket:
     """Return a socket that listens on a port, or on any free one if `port` is 0. Raises OSError.

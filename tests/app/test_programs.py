@@ -2,8 +2,10 @@
 
 import os
 import signal
+import socket
 import subprocess
 import sys
+from contextlib import ExitStack
 
 import pytest
 import requests
@@ -19,6 +21,14 @@ def start(*command, **variables):
         stderr=subprocess.STDOUT,
         text=True,
     )
+
+
+def read_until(process, text):
+    log = ""
+    while text not in log:
+        assert process.poll() is None, log
+        log += process.stdout.readline()
+    return log
 
 
 def get(port, path):
@@ -108,6 +118,34 @@ main.main()
     assert "for a reason" in output
 
 
+def test_replica_out_of_files_pauses_and_recovers(replica):
+    program = """
+import resource, socket
+from counter import __main__ as main
+
+def accept(listener, accept=socket.socket.accept):
+    print("attempt to accept")
+    return accept(listener)
+
+socket.socket.accept = accept
+main.raise_open_file_limit = lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (60, 60))
+main.main()
+"""
+    with start("-c", program, **replica) as process, ExitStack() as stack:
+        stack.callback(process.kill)
+        log = read_until(process, "serving on port")
+        for _ in range(70):
+            stack.enter_context(socket.create_connection(("127.0.0.1", replica["PORT"])))
+        log += read_until(process, f"can't accept connections on port {replica['PORT']}: Too many open files")
+        for port in (replica["METRICS_PORT"], replica["PEER_PORT"]):
+            stack.enter_context(socket.create_connection(("127.0.0.1", port)))
+        assert get(replica["PORT"], "static").ok, "the idle connections make way"
+        assert get(replica["METRICS_PORT"], "livez").ok
+        process.kill()
+        log += process.stdout.read()
+    assert log.count("attempt to accept") < 300
+
+
 def test_replica_starts_and_stops_without_etcd(replica):
     program = """
 import sys
@@ -119,10 +157,7 @@ sys.exit(main.main())
 """
     with start("-c", program, **replica) as process:
         try:
-            log = ""
-            while "serving on port" not in log:
-                assert process.poll() is None, log
-                log += process.stdout.readline()
+            log = read_until(process, "serving on port")
             port, metrics_port = replica["PORT"], replica["METRICS_PORT"]
             assert get(port, "static").status_code == 200
             answer = get(port, "increment")

@@ -17,6 +17,7 @@ _START_LINE = re.compile(
 )
 _LONG_SPACE = re.compile(rb"[ \t\r\n]{64}")
 
+_BARE_LF = re.compile(rb"(?<!\r)\n")
 _HOST = re.compile(r"(?:[^\s,/?#@:]+|\[[0-9A-Fa-f:.]+\])?(?::[0-9]*)?")
 
 # The value of each Transfer-Encoding header, which may continue on further lines.
@@ -41,14 +42,11 @@ class Parser(RedactingParser):
 
     def received(self, data: bytes) -> int:
         """Parse more of the request, and return how many bytes of `data` belong to it."""
+        already_checked = len(self.header_plus)
         consumed: int = super().received(data)
-        if not self.headers_finished and not self.completed:
-            # Reject lines that end with a bare LF, because waitress would wait for a CR LF that never comes.
-            lines = self.header_plus.lstrip()
-            if lines.count(b"\n") > lines.count(b"\r\n"):
-                self.error, self.completed = BadRequest("Lines must end with CR LF, as with `nc -C`"), True
-        if self.completed:
-            self.expect_continue = False  # waitress would answer `100 Continue`, and then wait for a body anyway
+        # waitress would wait for a CR LF that never comes.
+        if not self.headers_finished and not self.completed and _BARE_LF.search(self.header_plus, already_checked):
+            self.error, self.completed = BadRequest("Lines must end with CR LF, as with `nc -C`"), True
         return consumed
 
     def parse_header(self, header_plus: bytes) -> None:
@@ -70,9 +68,9 @@ class Parser(RedactingParser):
         # begins.
         lowercase = header_plus.lower()
         codings = _TRANSFER_CODINGS.findall(lowercase)
-        if codings and (
-            b"\r\ncontent-length:" in lowercase or self.version == "1.0" or b"".join(codings).count(b"chunked") > 1
-        ):
+        if codings and b"\r\ncontent-length:" in lowercase:
+            raise ParsingError("The request has both Content-Length and Transfer-Encoding, but may have only one")
+        if codings and (self.version == "1.0" or b"".join(codings).count(b"chunked") > 1):
             raise ParsingError("It is not clear where the request ends")
         if "//" in self.path:  # some clients add a second slash when they join a URL and a path
             self.path = re.sub("//+", "/", self.path)

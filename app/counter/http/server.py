@@ -8,20 +8,13 @@ import threading
 import time
 from collections.abc import Callable
 
-from counter.http.threadless_waitress import Channel, ThreadlessServer
+from counter.http.channel import Channel
+from counter.http.threadless_waitress import ThreadlessServer
 from counter.http.two_step_app import TwoStepApp
 
 _log = logging.getLogger(__name__)
 
-# Seconds that a connection may be idle, and seconds that a request may take to arrive. With more than _CROWD_SIZE open
-# connections, both timeouts drop to _CROWDED_TIMEOUT, to free connections for other clients.
-#
-# A load balancer must close idle connections before the server does. Otherwise it may send a request into a connection
-# that is being closed. AWS' load balancers wait for 60 seconds by default:
-# https://docs.aws.amazon.com/elasticloadbalancing/latest/application/edit-load-balancer-attributes.html
-_IDLE_TIMEOUT = 75.0
-_ARRIVAL_TIMEOUT = 10.0
-_CROWDED_TIMEOUT = 1.0
+# With more open connections, the server is crowded, and closes slow and idle ones sooner.
 _CROWD_SIZE = 900
 
 # Seconds between checks for slow connections and for a stop signal.
@@ -70,9 +63,9 @@ class Server:
         self._serve_until(lambda: not self._can_drain, _DRAIN_TIME)
         self._waitress.stop_accepting()
         self._serve_until(lambda: False, _MIN_SHUTDOWN_TIME)
-        self._serve_until(lambda: not any(map(_is_busy, self.connections)), _SHUTDOWN_TIMEOUT)
+        self._serve_until(lambda: not any(map(Channel.is_busy, self.connections)), _SHUTDOWN_TIMEOUT)
         for connection in self.connections:
-            self._waitress.disconnect(connection)
+            connection.handle_close()
 
     def stop(self) -> None:
         """Make `run` return soon. A second call ends the drain time at once.
@@ -94,23 +87,14 @@ class Server:
             if time.monotonic() - self._checked_at >= _CHECK_INTERVAL:
                 self._checked_at = time.monotonic()
                 self._close_slow_connections()
+                self._waitress.watch(self._waitress)  # the listener pauses if the process runs out of files
 
     def _close_slow_connections(self) -> None:
         connections = self.connections
+        is_crowded = len(connections) > _CROWD_SIZE or self._waitress.is_out_of_files()
         for connection in connections:
-            timeout = _CROWDED_TIMEOUT if len(connections) > _CROWD_SIZE else _timeout_of(connection)
-            if connection.task is None and self._checked_at - connection.active_at > timeout:
-                self._waitress.disconnect(connection)
-
-
-def _timeout_of(connection: Channel) -> float:
-    is_arriving = connection.request is not None and not connection.requests
-    return _ARRIVAL_TIMEOUT if is_arriving or connection.has_ended else _IDLE_TIMEOUT
-
-
-def _is_busy(connection: Channel) -> bool:
-    """Return whether a request is arriving or in progress, or a response is being sent."""
-    return bool(connection.request or connection.requests or connection.total_outbufs_len)
+            if connection.has_timed_out(self._checked_at, is_crowded=is_crowded):
+                connection.handle_close()
 
 
 def serve(server: Server) -> None:

@@ -2,7 +2,7 @@
 
 This is the path of an increment:
 
-1. `Channel.received` (threadless_waitress.py) parses the request.
+1. `Channel.received` (channel.py) parses the request.
 2. `TwoStepApp.begin` finds the route, and calls `Increment.begin` (handlers/increment.py). That validates the request,
    hands the increment to the replica, and returns it as the request's work.
 3. `ThreadlessServer.serve_once` (threadless_waitress.py) serves other clients, whose increments join the same batch.
@@ -72,7 +72,7 @@ class TwoStepApp:
 class _Router(CompiledRouter):
     def find(self, uri: str, req: falcon.Request | None = None) -> Any:  # noqa: ANN401  # Falcon's type is private
         """Look up a route. Falcon passes its request, and gets the route that `TwoStepApp.begin` has prepared."""
-        return super().find(uri) if req is None else req.env[_ROUTE]
+        return super().find(uri) if req is None else req.env.get(_ROUTE)
 
 
 def _raise(error: Exception, *_: object) -> NoReturn:

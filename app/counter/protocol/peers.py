@@ -22,7 +22,7 @@ from io import BufferedRWPair
 from counter.protocol.cluster import ReceiptLostError
 from counter.protocol.commit import Batch, BatchOutcome, Blocked, Counted, Increment, ReceiptGone
 from etcd.errors import EtcdError, EtcdUnavailableError
-from service.sockets import listen
+from service.sockets import ACCEPT_PAUSE, listen
 from service.tls import COUNTER_ROLE, CertificateError, Identity, check_role, tls_error_text
 
 _log = logging.getLogger(__name__)
@@ -134,7 +134,11 @@ class PeerServer(socketserver.ThreadingTCPServer):
 
     def get_request(self) -> tuple[socket.socket, object]:
         """Accept a connection, with the current certificate. socketserver calls this method, and ignores OSError."""
-        connection, address = self.socket.accept()
+        try:
+            connection, address = self.socket.accept()
+        except OSError:  # at the limit of open files, socketserver would retry in a busy loop
+            time.sleep(ACCEPT_PAUSE)
+            raise
         if self._identity is None:
             return connection, address
         with connection:  # the TLS socket takes over the file descriptor

@@ -17,8 +17,13 @@ def store(store):
 
 
 @pytest.fixture
-def replica(store):
-    """A replica whose clients wait for only 0.2 seconds."""
-    with closing(Replica(store, SETTINGS, Metrics(), timeout=0.2)) as replica:
+def replica_timeout():
+    """The seconds for which the replica's clients wait."""
+    return 0.2
+
+
+@pytest.fixture
+def replica(store, replica_timeout):
+    with closing(Replica(store, SETTINGS, Metrics(), timeout=replica_timeout)) as replica:
         yield replica
         store.is_down = store.loses_replies = False  # otherwise, closing the replica would take long

@@ -1,15 +1,23 @@
+import socket
 import threading
 import time
+from contextlib import ExitStack
+from unittest.mock import Mock
 
 import pytest
+from waitress import wasyncore
 
 from counter.coalesced_read import CoalescedRead
 from counter.http import server
 from counter.http.access import Clients
 from counter.http.api import Dependencies, create_app
 from counter.http.environ import ARRIVED
+from counter.http.threadless_waitress import ThreadlessServer
+from counter.http.two_step_app import TwoStepApp
 from counter.metrics import Metrics
-from tests.app.counter.http.running_server import RunningServer
+from service.falcon_app import FunctionResource
+from service.sockets import listen
+from tests.app.counter.http.running_server import Client, Large, RunningServer
 from tests.app.counter.http.validating_client import ValidatingClient
 from tests.waiting import TIMEOUT
 
@@ -65,3 +73,32 @@ def running(monkeypatch):
     yield running
     running.server.stop()
     running.thread.join(TIMEOUT)
+
+
+@pytest.fixture
+def is_shared():
+    return False
+
+
+@pytest.fixture
+def get_body():
+    return Mock(return_value=b"quick")
+
+
+@pytest.fixture
+def stepped_app(get_body):
+    return TwoStepApp({"/quick": FunctionResource(get_body), "/large": Large()})
+
+
+@pytest.fixture
+def stepped(is_shared, stepped_app):
+    """A server whose loop runs only when the test calls `serve_once`."""
+    waitress = ThreadlessServer(stepped_app, listen(0, "127.0.0.1"), threading.Event(), is_shared=is_shared)
+    yield waitress
+    wasyncore.close_all(waitress._map)
+
+
+@pytest.fixture
+def connect(stepped):
+    with ExitStack() as stack:
+        yield lambda: Client(stack.enter_context(socket.create_connection(stepped.socket.getsockname(), TIMEOUT)))

@@ -2,6 +2,7 @@
 
 import http.client
 import socket
+import struct
 import threading
 from concurrent.futures import Future
 from dataclasses import dataclass
@@ -122,6 +123,10 @@ class Client:
     def close(self):
         self._received.close()
         self.connection.close()
+
+    def reset(self):
+        self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        self.close()
 
     def is_closed(self):
         """Whether the server closes the connection without sending more."""

@@ -59,8 +59,13 @@ SERVED = {
     "a body with GET": (GET + b"Content-Length: 4\r\n\r\nbody" + NEXT, 200, 200),
     "a request in a body": (body(b"%d" % len(NEXT), NEXT), 200),
     "100-continue": (POST + b"Expect: 100-continue\r\nContent-Length: 4\r\n\r\nbody", 100, 200),
-    "100-continue without a body": (POST + b"Expect: 100-continue\r\nContent-Length: 0\r\n\r\n" + NEXT, 200, 200),
-    "100-continue after a request": (NEXT + POST + b"Expect: 100-continue\r\nContent-Length: 4\r\n\r\nbody", 200, 200),
+    "100-continue without a body": (POST + b"Expect: 100-continue\r\nContent-Length: 0\r\n\r\n" + NEXT, 100, 200, 200),
+    "100-continue after a request": (
+        NEXT + POST + b"Expect: 100-continue\r\nContent-Length: 4\r\n\r\nbody",
+        200,
+        100,
+        200,
+    ),
     "chunks": (CHUNKS + b"4;a=b\r\nbody\r\n1\r\n.\r\n0\r\nX-Sum: 1\r\n\r\n", 200),
     "close among others": (header(b"Connection: Upgrade, Close") + NEXT, 200),
     "an upgrade to HTTP/2": (header(b"Connection: Upgrade\r\nUpgrade: h2c") + NEXT, 200, 200),
@@ -175,6 +180,12 @@ def test_neither_response_nor_log_quotes_a_header(connection, caplog, lines):
         answer = stream.read().decode()
     assert '"outcome": "not_counted"' in answer
     assert "s3cret" not in answer + caplog.text
+
+
+def test_ambiguous_length_error_names_both_headers(connection):
+    connection.sendall(AMBIGUOUS["chunks and a length"][0])
+    with connection.makefile("rb") as stream:
+        assert b"both Content-Length and Transfer-Encoding" in stream.read()
 
 
 def statuses(connection, sent):

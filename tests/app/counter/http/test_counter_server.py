@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 from prometheus_client import generate_latest
 
-from counter.http import server, threadless_waitress
+from counter.http import channel, server
 from tests.app.counter.http.running_server import GET, RunningServer
 from tests.waiting import TIMEOUT, wait_until
 
@@ -58,13 +58,13 @@ def test_client_that_reads_nothing_is_disconnected(running, monkeypatch):
         client.connection.sendall(GET % b"/large" * 1_000_000)
     assert running.request("/quick").status_and_body() == (200, b"quick")
     assert max(len(one.requests) * len(GET) + one.total_outbufs_len for one in running.server.connections) < 200_000
-    monkeypatch.setattr(server, "_IDLE_TIMEOUT", 0.1)
+    monkeypatch.setattr(channel, "_IDLE_TIMEOUT", 0.1)
     wait_until(lambda: not running.server.connections)
 
 
 @pytest.mark.parametrize("headers", [(), ("Connection: close",)])
 def test_client_is_answered_after_sending_eof(running, monkeypatch, headers):
-    monkeypatch.setattr(server, "_ARRIVAL_TIMEOUT", TIMEOUT * 2)
+    monkeypatch.setattr(channel, "_ARRIVAL_TIMEOUT", TIMEOUT * 2)
     client = running.request("/slow")
     client.send_request("/quick", *headers)
     client.connection.shutdown(socket.SHUT_WR)
@@ -89,7 +89,7 @@ def test_disconnected_client_does_not_affect_others(running, headers):
 
 
 def test_rejected_client_can_read_error_while_sending(running, monkeypatch):
-    monkeypatch.setattr(server, "_ARRIVAL_TIMEOUT", 0.5)
+    monkeypatch.setattr(channel, "_ARRIVAL_TIMEOUT", 0.5)
     client = running.connect()
     client.connection.sendall(
         b"POST /quick HTTP/1.1\r\nHost: test\r\nContent-Length: 10000000\r\n\r\n" + bytes(10_000_000)
@@ -122,14 +122,14 @@ def test_metrics_have_every_response_and_its_duration(running, monkeypatch):
 def test_only_inactive_clients_are_disconnected_after_timeout(running, monkeypatch, limit, sent):
     waiting, slow = running.request("/slow"), running.connect()
     slow.connection.sendall(sent)
-    monkeypatch.setattr(server, limit, 0.1)
+    monkeypatch.setattr(channel, limit, 0.1)
     assert slow.is_closed()
     running.slow_work[0].set_result(b"slow")
     assert waiting.status_and_body() == (200, b"slow")
 
 
 def test_trickling_request_times_out(running, monkeypatch):
-    monkeypatch.setattr(server, "_ARRIVAL_TIMEOUT", 0.5)
+    monkeypatch.setattr(channel, "_ARRIVAL_TIMEOUT", 0.5)
     client = running.connect()
     client.connection.sendall(b"GET /quick?")
 
@@ -143,30 +143,12 @@ def test_trickling_request_times_out(running, monkeypatch):
     wait_until(is_reset)
 
 
-def test_connection_is_open_after_60_idle_seconds(running):
-    client = running.connect()
-    wait_until(lambda: running.server.connections)
-    [connection] = running.server.connections
-    connection.active_at -= 65
-    time.sleep(0.1)  # meanwhile, the server checks for idle connections several times
-    client.send_request("/quick")
-    assert client.status_and_body() == (200, b"quick")
-
-
 def test_idle_connections_are_closed_when_crowded(running, monkeypatch):
     monkeypatch.setattr(server, "_CROWD_SIZE", 5)
-    monkeypatch.setattr(server, "_CROWDED_TIMEOUT", 0.1)
+    monkeypatch.setattr(channel, "_CROWDED_TIMEOUT", 0.1)
     idle = [running.connect() for _ in range(10)]
     wait_until(lambda: len(running.server.connections) <= 5)
     assert idle[0].is_closed()
-
-
-def test_old_connection_is_closed_after_last_response(running, monkeypatch):
-    monkeypatch.setattr(threadless_waitress, "_LIFETIME", (0.0, 0.0))
-    client = running.connect()
-    client.connection.sendall(GET % b"/quick" * 3)
-    assert [client.read_response().headers["Connection"] for _ in range(3)] == ["keep-alive", "keep-alive", "close"]
-    assert client.is_closed()
 
 
 def test_stopping_server_answers_waiting_clients(running):

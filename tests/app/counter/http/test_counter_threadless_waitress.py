@@ -3,62 +3,47 @@
 import json
 import select
 import socket
-import struct
 import tempfile
 import threading
 import time
 import tracemalloc
-from contextlib import ExitStack
 from unittest.mock import Mock, patch
 
 import pytest
+from falcon.routing import CompiledRouter
 from waitress import wasyncore
 from waitress.adjustments import Adjustments
 
-from counter.http import threadless_waitress
+from counter.http import channel
+from counter.http.channel import Channel
 from counter.http.parser import Parser
-from counter.http.threadless_waitress import Channel, ThreadlessServer
+from counter.http.threadless_waitress import ThreadlessServer
 from counter.http.two_step_app import TwoStepApp
 from service import http_server
-from service.falcon_app import FunctionResource
-from service.sockets import listen
-from tests.app.counter.http.running_server import GET, Client
-from tests.waiting import TIMEOUT
+from service.sockets import listen, raise_open_file_limit
+from tests.app.counter.http.cpu_time import cpu_time
+from tests.app.counter.http.running_server import GET
+from tests.waiting import TIMEOUT, wait_until
 
 # If waitress renamed one of these, it would silently stop calling ours.
 OVERRIDES = {
-    Channel: {"parser_class", "task_class", "error_task_class", "received", "service", "send", "handle_write"},
-    ThreadlessServer: {"channel_class", "add_task", "pull_trigger", "readable", "handle_accept"},
+    Channel: {
+        "parser_class",
+        "task_class",
+        "error_task_class",
+        "received",
+        "service",
+        "send",
+        "handle_write",
+        "del_channel",
+    },
+    ThreadlessServer: {"channel_class", "pull_trigger", "readable", "handle_accept"},
     Parser: {"received", "parse_header"},
     http_server.RedactingParser: {"parse_header"},
     http_server._Channel: {"parser_class", "handle_expt"},
-    http_server.HttpServer: {"channel_class", "handle_accept"},
+    http_server.ListeningServer: {"accept"},
+    http_server.HttpServer: {"channel_class", "readable", "handle_accept"},
 }
-
-
-@pytest.fixture
-def is_shared():
-    return False
-
-
-@pytest.fixture
-def get_body():
-    return Mock(return_value=b"quick")
-
-
-@pytest.fixture
-def stepped(is_shared, get_body):
-    """A server whose loop runs only when the test calls `serve_once`."""
-    app = TwoStepApp({"/quick": FunctionResource(get_body)})
-    server = ThreadlessServer(app, listen(0, "127.0.0.1"), threading.Event(), is_shared=is_shared)
-    yield server
-    wasyncore.close_all(server._map)
-
-
-@pytest.fixture
-def connect(stepped):
-    with ExitStack() as stack:
-        yield lambda: Client(stack.enter_context(socket.create_connection(stepped.socket.getsockname(), TIMEOUT)))
 
 
 @pytest.mark.parametrize("subclass", OVERRIDES)
@@ -116,7 +101,7 @@ def test_headers_and_body_are_sent_together(running):
 
 @pytest.mark.parametrize(("lifetime", "headers"), [(TIMEOUT, ["Keep-Alive"]), (0, ["close"])])
 def test_http_1_0_gets_one_connection_header(running, monkeypatch, lifetime, headers):
-    monkeypatch.setattr(threadless_waitress, "_LIFETIME", (lifetime, lifetime))
+    monkeypatch.setattr(channel, "_LIFETIME", (lifetime, lifetime))
     client = running.connect()
     client.connection.sendall(b"GET /quick HTTP/1.0\r\nConnection: keep-alive\r\n\r\n")
     assert client.read_response().headers.get_all("Connection") == headers
@@ -131,6 +116,34 @@ def test_loop_does_not_visit_idle_connections(stepped, connect):
         stepped.serve_once(TIMEOUT)
     assert active.status_and_body() == (200, b"quick")
     assert len({call.args[0] for call in readable.call_args_list}) == 1
+
+
+def test_kernel_does_not_visit_idle_connections(stepped, connect):
+    def cost_of_rounds():
+        return cpu_time(lambda: [stepped.serve_once(0) for _ in range(1000)])
+
+    raise_open_file_limit()
+    alone = cost_of_rounds()
+    for _ in range(850):
+        connect()
+        stepped.serve_once(TIMEOUT)
+    assert cost_of_rounds() < 5 * alone
+
+
+def test_pipelined_request_does_not_spin_the_loop(running):
+    client = running.request("/slow")
+    running.wait_for_slow_requests(1)
+    client.send_request("/quick")
+    [connection] = running.server.connections
+    wait_until(lambda: connection.socket not in running.server._waitress._selector.get_map())
+    running.slow_work[0].set_result(b"slow")
+    assert [client.status_and_body(), client.status_and_body()] == [(200, b"slow"), (200, b"quick")]
+
+
+def test_route_is_looked_up_once(running):
+    with patch.object(CompiledRouter, "find", autospec=True, side_effect=CompiledRouter.find) as find:
+        assert running.request("/quick").status_and_body() == (200, b"quick")
+    assert find.call_count == 1
 
 
 def test_urgent_data_does_not_wake_the_loop(stepped, connect):
@@ -155,7 +168,7 @@ def test_new_client_can_reuse_a_closed_file_descriptor(stepped, connect):
     stepped.serve_once(TIMEOUT)
     [old] = stepped.active_channels.values()
     new = connect()
-    stepped.disconnect(old)
+    old.handle_close()
     stepped.serve_once(TIMEOUT)
     new.send_request("/quick")
     stepped.serve_once(TIMEOUT)
@@ -167,8 +180,7 @@ def test_app_answers_even_if_client_has_reset(stepped, connect, get_body):
     client = connect()
     stepped.serve_once(TIMEOUT)
     client.send_request("/quick")
-    client.connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-    client.close()
+    client.reset()
     while stepped.active_channels:
         stepped.serve_once(TIMEOUT)
     get_body.assert_called_once()
