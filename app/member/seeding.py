@@ -6,6 +6,7 @@ replicas have merged the values that they remember (see `service/epochs.py`).
 """
 
 import json
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -34,6 +35,7 @@ _MEMORY_SHARE_IN_MERGE = 0.75
 
 def begin_epoch(member: MemberSettings, data_dir: DataDir, order: Begin) -> None:
     """Create and activate the data dir of a new epoch. Raises DataOperationError, web.WebError and OSError."""
+    steps = _StepTimer()
     # Beside the new data dir, the volume has space for only one old database, and not for its Raft log.
     if order.source == ASIDE_DATA:
         data_dir.discard()
@@ -45,20 +47,38 @@ def begin_epoch(member: MemberSettings, data_dir: DataDir, order: Begin) -> None
     )
     with _database_of(order.source, member, data_dir) as database:
         if database is not None:
+            steps.log("fetching the database")
             run(command.restore(database, new_dir, first_member, order.bump))
+            steps.log("restoring the database")
     print("preparing the restored data in a standalone etcd", flush=True)
     with run_standalone(new_dir, first_member, member.identity, _MEMORY_SHARE_IN_MERGE if order.merge else 1) as etcd:
+        steps.log("starting the standalone etcd")
         last_counted = etcd.revision() - order.bump
         keep_receipts(etcd)
         # A rollback skips the journal, which has the increments after the snapshot.
         if order.source not in ("", OWN_DATA, ASIDE_DATA) and not order.back:
             lines = web.read_lines(f"{member.backup_url}/journals/{order.source}", _DOWNLOAD_TIMEOUT, member.identity)
             last_counted = max(last_counted, etcd.replay_journal(lines))
+            steps.log("replaying the journal")
         write_epoch(etcd, order, last_counted)
+        steps.log("writing the epoch")
         if order.merge:
             url = f"{member.backup_url}/offsite/totals"
             merge_totals(etcd, json.loads(web.call(url, _MERGE_TIMEOUT, member.identity))["totals"])
+            steps.log("merging the bucket's totals")
+    steps.log("stopping the standalone etcd")
     data_dir.activate_new(order.epoch)
+
+
+class _StepTimer:
+    def __init__(self) -> None:
+        self._started_at = time.monotonic()
+
+    def log(self, step: str) -> None:
+        """Log the duration of a step that has just ended, and that began when the previous one ended."""
+        now = time.monotonic()
+        print(f"{step} took {now - self._started_at:.1f} s", flush=True)
+        self._started_at = now
 
 
 @contextmanager
