@@ -3,6 +3,7 @@
 import os
 import signal
 import sys
+from subprocess import CalledProcessError
 
 from member.launcher import Launcher
 from member.settings import MemberSettings
@@ -13,26 +14,31 @@ from service.environment import SettingsError, new_parser, parse_environment
 # prevent that, because the injected variables may come later and win.
 _NO_PROXY = {"NO_PROXY": "*", "no_proxy": "*"}
 
-# While a new member indexes the leader's data, etcd retries `publishV3` (etcdserver/server.go) in a busy loop. If that
-# loop shared a single thread with all other work, a member with millions of keys would never catch up under load.
+# A voting member that has been down for long gets the leader's data, too, and runs the busy loop that `joining.py`
+# describes. If that loop shared a single thread with all other work, a full member would never catch up under load.
 _MIN_THREADS = 2
 
 
 def main() -> int:
-    """Replace this process with etcd. Returns only on failure: 2 if the environment is invalid, otherwise 1."""
+    """Replace this process with etcd. Returns only on failure, with the exit code, which is 2 for invalid settings."""
     new_parser("member", __doc__, MemberSettings).parse_args()
     # The first process of a container ignores SIGTERM unless it has a handler.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
+    os.environ.update(_NO_PROXY)
     if os.environ.get("GOMAXPROCS") == "1":
         os.environ["GOMAXPROCS"] = str(_MIN_THREADS)
     try:
         launcher = Launcher(parse_environment(MemberSettings, os.environ))
         command = launcher.wait_for_etcd_command()
         launcher.log(f"starting {' '.join(command)}")
-        os.execvpe(command[0], command, {**os.environ, **_NO_PROXY})  # so that signals reach etcd itself
+        launcher.finish_join(command)
+        os.execvp(command[0], command)  # so that signals reach etcd itself
     except SettingsError as error:
         print(error, file=sys.stderr)
         return 2
+    except CalledProcessError as error:
+        # The controller tells a killed etcd from a failed one by the container's exit code.
+        return error.returncode if error.returncode >= 0 else 128 - error.returncode
     except OSError as error:
         print(f"etcd can't be started: {files.explain_error(error)}", file=sys.stderr)
         return 1

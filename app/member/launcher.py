@@ -6,7 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
-from member import command, messages, seeding
+from member import command, joining, messages, seeding
 from member.data_dir import DataDir, epoch_of, revision_in
 from member.messages import (
     ASIDE_DATA,
@@ -29,6 +29,9 @@ from service import web
 from service.web import WebError
 
 _RETRY_INTERVAL = 0.2
+
+# A data dir has this file until the leader's data have arrived. So the order `Start` can resume a join.
+_JOINING_FLAG = "joining"
 
 # Errors that mean that the volume or its quota is full. They are retried, because they go away once space is freed.
 _FULL_VOLUME_ERRORS = (errno.ENOSPC, errno.EDQUOT)
@@ -72,6 +75,14 @@ class Launcher:
                 self._problem = str(error)
                 self.log(self._problem)
             time.sleep(_RETRY_INTERVAL)
+
+    def finish_join(self, etcd_command: list[str]) -> None:
+        """Receive the leader's data, if this member still lacks them. Raises like `joining.receive_data`."""
+        flag = self._data_dir.path / _JOINING_FLAG
+        if flag.exists():
+            joining.receive_data(etcd_command)
+            flag.unlink()
+            self.log("received the leader's data: restarting etcd to index them")
 
     def log(self, text: str) -> None:
         """Print a message, unless it is the same as the previous message."""
@@ -135,7 +146,7 @@ class Launcher:
                     raise OSError(errno.ENOSPC, "its volume is full. etcd starts as soon as 64 MiB are free")
                 return command.for_member(self._member)
             case Join(epoch, members):
-                self._data_dir.make_new()
+                (self._data_dir.make_new() / _JOINING_FLAG).touch()
                 self._data_dir.activate_new(epoch)
                 self._data_dir.make_space_for_etcd(self._member.quota)
                 self.log(f"joining the members {members} of epoch {epoch}")

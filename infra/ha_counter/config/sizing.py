@@ -13,13 +13,13 @@ from ha_counter.config.settings import Settings
 # The annotation in which the members' StatefulSet tells commands how long to wait (see `member_start_seconds`).
 START_SECONDS_ANNOTATION = "ha-counter/start-seconds"
 
-# A member that receives the leader's data under load may take as long as this many starts, because of a busy loop in
-# etcd (see app/member/__main__.py).
+# A voting member that has fallen too far behind receives the leader's data. Under load, that may take as long as this
+# many starts, because of a busy loop in etcd. Only a joining member avoids that loop (see app/member/joining.py).
 STARTS_PER_COPY = 5
 
 # A restore indexes the data in the backup service for a file or a bucket, and twice in the epoch's first member. Then
-# the other members receive them.
-STARTS_PER_RESTORE = 3 + STARTS_PER_COPY
+# the other members join, which takes up to two starts.
+STARTS_PER_RESTORE = 5
 
 # etcd recommends at most 8 GiB: https://etcd.io/docs/v3.6/dev-guide/limit/
 _MAX_QUOTA = 8 * 1024**3
@@ -107,7 +107,7 @@ def member_start_seconds(settings: Settings) -> int:
 
 
 def member_copy_seconds(settings: Settings) -> int:
-    """Return how long a member may need to receive the leader's full database, and to catch up under load."""
+    """Return how long a voting member may need to receive the leader's full database, and to catch up under load."""
     return STARTS_PER_COPY * member_start_seconds(settings)
 
 

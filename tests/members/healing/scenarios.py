@@ -28,6 +28,7 @@ from tests.members.cluster import wait_until
 from tests.members.healing.bucket_scenarios import BUCKET_SCENARIOS
 from tests.members.healing.dashboard_scenario import dashboard
 from tests.members.healing.deployment import PROGRAMS, VOLUME_SIZE, Deployment, isolate
+from tests.members.healing.join_scenarios import joins
 from tests.members.healing.space_scenarios import SPACE_SCENARIOS
 from tests.members.healing.steps import (
     ENDPOINTS,
@@ -394,6 +395,13 @@ def changed_etcd_version(deployment, rng):
             wait_until_healthy(deployment)
 
 
+def joins_with_previous_etcd(deployment, rng):
+    """Like `joins`, but after etcd was rolled back."""
+    _wait_for_data_of(PREVIOUS_ETCD)
+    _update_members(deployment, etcd_programs.build(PREVIOUS_ETCD_MODULE), *range(3))
+    joins(deployment, rng)
+
+
 def undone_update(deployment, rng):
     """An etcd upgrade is rolled back while the data are still in a format that the previous version can't read."""
     with counting() as clients:
@@ -480,6 +488,8 @@ SCENARIOS = {
         full_volumes,
         full_database,
         changed_etcd_version,
+        joins,
+        joins_with_previous_etcd,
         undone_update,
         undone_update_without_member,
         dashboard,

@@ -22,6 +22,7 @@ _TIMEOUT = 1200.0
 
 _ALWAYS = (
     "lost_volumes",
+    "joins",
     "lost_deployment",
     "restored_volumes",
     "changed_total",
