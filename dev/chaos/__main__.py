@@ -8,7 +8,8 @@ After each fault, the command prints the time until the system was healthy again
 increment, the number of failed requests, and how many seconds of increments were lost. The goals are in parentheses.
 The command fails if a goal is missed, or if the count is not exact. Running all faults takes 30 minutes.
 
-With --fill, the deployment is full before the first fault. The goals for waiting times then grow with the data.
+With --fill, the deployment is full before the first fault. A member is then restarted first, and the goals for
+loading the data are multiples of that restart's duration.
 """
 
 import argparse
@@ -21,8 +22,8 @@ from pathlib import Path
 from chaos import picture
 from chaos.cluster_loss import with_bucket
 from chaos.experiment import CLIENTS, KEYED_CLIENTS, Episode, run_episode
-from chaos.faults import FAULTS
-from chaos.fill import KINDS, admit_keys, fill
+from chaos.faults import FAULTS, MEMBER_RESTART
+from chaos.fill import KINDS, admit_keys, advance_raft_log, fill
 from chaos.history import answered
 from chaos.system import temporary_system
 from ha_counter.errors import CommandError
@@ -38,8 +39,8 @@ _FAULTS_WHEN_FULL = "replica-killed,etcd-rolled,volume-lost,all-volumes-lost"
 # Without a pause, the clients would leave the members of a small machine hardly any CPU time to load their data.
 _PAUSE_WHEN_FULL = 0.5
 
-# Each million keys or counters adds an empty deployment's recovery time to the goals.
-_ENTRIES_PER_SLOWDOWN = 1_000_000
+# Each million keys or counters adds an empty deployment's timeout.
+_ENTRIES_PER_TIMEOUT = 1_000_000
 
 
 def main() -> int:
@@ -99,21 +100,24 @@ def _run(arguments: argparse.Namespace) -> None:
     ):
         default_pause = _PAUSE_WHEN_FULL if arguments.fill else 0
         pause = default_pause if arguments.pause is None else arguments.pause
-        system, slowdown = replace(deployed, pause=pause), 1.0
+        system, faults = replace(deployed, pause=pause), [known[name] for name in names]
         if arguments.fill:
             number = fill(system, arguments.fill)
             print(f"filled with {number:,} {arguments.fill}", flush=True)
-            slowdown += number / _ENTRIES_PER_SLOWDOWN
-            system = replace(system, timeout=system.timeout * slowdown)
+            system = replace(system, timeout=system.timeout * (1 + number / _ENTRIES_PER_TIMEOUT))
+            faults.insert(0, MEMBER_RESTART)
             admit_keys(system)
         system.wait_until_healthy()
         print(
-            "\n| fault (goals) | lasts, s | gap, s | errors | lost, s | count |\n|---|---|---|---|---|---|", flush=True
+            f"\n| fault (goals) | lasts, s | gap, s | errors | lost, s | OOM kills | count |\n{'|---' * 7}|", flush=True
         )
-        for name in names:
-            if known[name].needs_bucket and system.bucket is None:
+        for fault in faults:
+            if fault.needs_bucket and system.bucket is None:
                 system = bucket.enter_context(with_bucket(system))
-            episode = run_episode(system, known[name].with_data(slowdown), arguments.keyed)
+            if arguments.fill:
+                advance_raft_log(system)
+            with_goals = fault.when_full(episodes[0].seconds) if arguments.fill and episodes else fault
+            episode = run_episode(system, with_goals, arguments.keyed)
             episodes.append(episode)
             cells = [episode.fault.title, *map(str, episode.measurements), "; ".join(episode.problems) or "exact"]
             print(f"| {' | '.join(cells)} |", flush=True)
@@ -121,10 +125,10 @@ def _run(arguments: argparse.Namespace) -> None:
     file.parent.mkdir(exist_ok=True)
     picture.draw(episodes, file)
     print(f"\n{sum(len(answered(episode.answers)) for episode in episodes):,} increments; chart: {file}")
-    if failed := [
-        one.fault.name for one in episodes if one.problems or any(each.is_goal_missed for each in one.measurements)
-    ]:
-        raise CommandError(f"the count is not exact, or a goal was missed: {', '.join(failed)}")
+    if wrong := [one.fault.name for one in episodes if one.problems]:
+        raise CommandError(f"the count or etcd's data are wrong, as the column `count` explains: {', '.join(wrong)}")
+    if missed := [one.fault.name for one in episodes if any(each.is_goal_missed for each in one.measurements)]:
+        raise CommandError(f"the count is exact, but a goal was missed: {', '.join(missed)}")
 
 
 if __name__ == "__main__":

@@ -66,6 +66,10 @@ class Episode:
     problems: list[str]  # errors found in the count or in etcd's data; empty if the count is exact
     measurements: list[Measurement]
 
+    @property
+    def seconds(self) -> float:
+        return self.recovered_at - self.started_at
+
 
 def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Episode:
     """Inject a fault while clients increment, and check the values that they received.
@@ -105,8 +109,6 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
         *_duplicate_invoices(invoices, invoices_before),
         *_differences(system),
     ]
-    if kills := _out_of_memory_kills() - kills_before:
-        problems.append(f"{kills} processes ran out of memory")
     has_new_epoch = len({answer.count_epoch for answer in answered(answers)}) > 1
     if has_new_epoch and not fault.max_lost:
         problems.append("a new count epoch began unexpectedly")
@@ -118,6 +120,7 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
         Measurement(longest_gap(answers), fault.max_gap),
         Measurement(len(answers) - len(answered(answers)), fault.max_errors),
         Measurement(max(known_loss, max(lost_at, default=0) - min(lost_at, default=0)), fault.max_lost),
+        Measurement(_out_of_memory_kills() - kills_before, 0),
     ]
     return Episode(fault, started_at, recovered_at, answers, problems, measurements)
 

@@ -34,11 +34,14 @@ class Fault:
     max_lost: float = 0.0  # seconds of increments that may be lost; if 0, the count epoch must not change
     needs_bucket: bool = False  # whether the count survives only in the bucket, which starts a new count epoch
     restores: bool = False  # whether clients wait until etcd has been restored
+    max_restarts: float = 1.6  # a full deployment's `max_seconds`, or its `max_gap` if it restores, in member restarts
 
-    def with_data(self, slowdown: float) -> "Fault":
-        """Return this fault with goals for a deployment in which loading the data takes this many times as long."""
-        max_gap = self.max_gap * slowdown if self.max_gap and self.restores else self.max_gap
-        return replace(self, max_gap=max_gap, max_seconds=self.max_seconds and self.max_seconds * slowdown)
+    def when_full(self, restart_seconds: float) -> "Fault":
+        """Return this fault with the goals for a full deployment, in which a member's restart takes this long."""
+        seconds = round(self.max_restarts * restart_seconds, 1)
+        if self.restores:
+            return replace(self, max_gap=self.max_gap and max(self.max_gap, seconds))
+        return replace(self, max_seconds=self.max_seconds and max(self.max_seconds, seconds))
 
 
 def leader(system: System) -> Pod:
@@ -86,6 +89,10 @@ def _kill(system: System, pod: Pod) -> None:
 def _hang(system: System, pods: list[Pod], seconds: float) -> None:
     with processes.stopped(system, *pods):
         time.sleep(seconds)
+
+
+def _restart_member(system: System) -> None:
+    system.kubectl("delete", "pod", _follower(system)["metadata"]["name"])
 
 
 def _roll_replicas(system: System) -> None:
@@ -226,6 +233,9 @@ def _resize_and_back(system: System) -> None:
     resize(system, 3)
 
 
+# In a full deployment, the duration of this fault is the unit for the goals of the others.
+MEMBER_RESTART = Fault("member-restarted", "a member is restarted", _restart_member, max_gap=2, max_errors=0)
+
 FAULTS = (
     Fault("leader-killed", "etcd's leader is killed", lambda it: _kill(it, leader(it)), max_gap=3),
     Fault("member-hangs", "a member hangs for 15 s", lambda it: _hang(it, [_follower(it)], 15), max_gap=2),
@@ -243,13 +253,12 @@ FAULTS = (
         lambda it: _cut_zone(it, it.ready_pods("etcd-controller")[0]),
         max_gap=3,
     ),
-    Fault("etcd-rolled", "etcd is rolled", _roll_members, max_gap=1, max_seconds=90),
+    Fault("etcd-rolled", "etcd is rolled", _roll_members, max_gap=1, max_seconds=90, max_restarts=3 * 1.6),
     Fault("rolled-with-one-hanging", "etcd is rolled, a member hangs", lambda it: _roll_members(it, [0]), 3),
     # Kubernetes needs up to 24 s to notice that the two members are not ready, and their pods need 10 s to terminate.
     Fault("rolled-with-two-hanging", "etcd is rolled, two hang", lambda it: _roll_members(it, [0, 1]), 60),
     # The gap goals are the same as for a hanging member and for a killed leader. In addition, the new member must vote
-    # within `max_seconds`. A new member usually serves clients only seven seconds after it has all data, because etcd
-    # waits for an entry that already arrived with the Raft snapshot (`publishV3` in etcd's source).
+    # within `max_seconds`.
     Fault("volume-lost", "a volume is lost", lambda it: lose_volumes(it, [_follower(it)]), 2, 0, max_seconds=25),
     Fault("leader-volume-lost", "the leader's volume is lost", lambda it: lose_volumes(it, [leader(it)]), 3, None, 25),
     *(
@@ -266,6 +275,7 @@ FAULTS = (
         lambda it: lose_volumes(it, it.pods("etcd")),
         max_gap=60,
         restores=True,
+        max_restarts=3,
     ),
     Fault(
         "all-lost",
@@ -274,6 +284,7 @@ FAULTS = (
         max_gap=60,
         max_lost=1,
         restores=True,
+        max_restarts=3,
     ),
     *(
         Fault(name, title, inject, max_gap=None, max_lost=MAX_LOST, needs_bucket=True)

@@ -1,16 +1,19 @@
 """Data that fill a deployment's capacity, as months of use would. Sending them as requests would take hours."""
 
 import itertools
+import json
 import os
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 from unittest.mock import patch
 
 from aetcd.rpc import TxnRequest
 
 from backup.settings import MAX_DATABASE_BYTES
+from chaos.clients import incrementing
 from chaos.cluster_loss import WITNESS
 from chaos.experiment import INVOICES, ORDERS, TICKETS
 from chaos.system import System
@@ -21,10 +24,14 @@ from etcd.operations import put
 from member.command import FirstMember
 from member.standalone_etcd import run_standalone
 from tools import commands, etcd_programs
+from tools.waiting import wait_for
 
 _REPLICAS = "deployment/counter-deployment"
 _VALUE = b"1234567"
 _KEYS_PER_TRANSACTION = 5000
+
+# A member joins differently above this Raft index (see app/member/joining.py), which a real deployment has long passed.
+_MIN_RAFT_INDEX = 5000
 
 # For each kind of data, a function that returns the etcd key with a number. Like real ones, they are not sorted.
 KINDS: dict[str, Callable[[int], bytes]] = {
@@ -52,6 +59,17 @@ def admit_keys(system: System) -> None:
     """Let the experiment's clients add idempotency keys, although the capacity is used up. Raises CommandError."""
     system.kubectl("set", "env", _REPLICAS, f"DATABASE_ROOM={MAX_DATABASE_BYTES}")
     system.kubectl("rollout", "status", _REPLICAS)
+
+
+def advance_raft_log(system: System) -> None:
+    """Increment until the Raft index is realistic. Each restore begins a new Raft log. Raises CommandError."""
+
+    def is_realistic() -> bool:
+        [endpoint] = json.loads(system.etcdctl("endpoint", "status", "--write-out=json"))
+        return int(endpoint["Status"]["raftIndex"]) > _MIN_RAFT_INDEX
+
+    with incrementing(replace(system, pause=0), 1):
+        wait_for(f"a Raft index above {_MIN_RAFT_INDEX}", is_realistic, system.timeout)
 
 
 def write_snapshot(file: Path, etcd_keys: Iterator[bytes], size: int) -> int:

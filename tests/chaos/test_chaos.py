@@ -25,10 +25,14 @@ SYSTEM = HealthySystem(Mock(), 0)
 
 
 @pytest.mark.parametrize(
-    ("problems", "gap", "is_success"),
-    [([], 3.0, True), ([], 3.1, False), (["returned for several increments: 13"], 1.0, False)],
+    ("problems", "gap", "error"),
+    [
+        ([], 3.0, ""),
+        ([], 3.1, "the count is exact, but a goal was missed"),
+        (["returned for several increments: 13"], 3.1, "the count or etcd's data are wrong"),
+    ],
 )
-def test_chaos_fails_if_inexact_or_goal_missed(tmp_path, monkeypatch, problems, gap, is_success):
+def test_chaos_fails_if_inexact_or_goal_missed(tmp_path, monkeypatch, problems, gap, error):
     def run_episode(_system, fault, _keyed):
         return Episode(fault, 0, 1, [], problems, [Measurement(gap, 3), Measurement(9, None)])
 
@@ -39,8 +43,26 @@ def test_chaos_fails_if_inexact_or_goal_missed(tmp_path, monkeypatch, problems, 
     }.items():
         monkeypatch.setattr(command, name, replacement)
     monkeypatch.setattr(command, "RESULTS", tmp_path)
-    with nullcontext() if is_success else pytest.raises(CommandError, match="a goal was missed: leader-killed"):
+    with pytest.raises(CommandError, match=f"{error}.*: leader-killed") if error else nullcontext():
         command._run(Namespace(faults="leader-killed", keyed=5, nodes=3, name="test", **EMPTY))
+
+
+def test_goals_when_full_follow_the_measured_restart(tmp_path, monkeypatch):
+    faults = []
+
+    def run_episode(_system, fault, _keyed):
+        faults.append(fault)
+        return Episode(fault, 0, 100 * len(faults), [], [], [])
+
+    monkeypatch.setattr(command, "run_episode", run_episode)
+    monkeypatch.setattr(command, "temporary_system", lambda *_: nullcontext(SYSTEM))
+    for name in ("fill", "admit_keys", "advance_raft_log", "picture"):
+        monkeypatch.setattr(command, name, Mock(return_value=1))
+    monkeypatch.setattr(command, "RESULTS", tmp_path)
+    options = EMPTY | {"fill": "keys", "faults": "volume-lost,all-volumes-lost"}
+    command._run(Namespace(keyed=5, nodes=3, name="test", **options))
+
+    assert [(fault.max_seconds, fault.max_gap) for fault in faults] == [(None, 2), (160, 2), (None, 300)]
 
 
 def test_losses_in_a_row_share_one_bucket(tmp_path, monkeypatch):

@@ -25,6 +25,6 @@ def test_count_continues_from_bucket(system_with_bucket, name):
     [fault] = [fault for fault in FAULTS if fault.name == name]
     episode = run_episode(system_with_bucket, fault)
     print(fault.title, *map(str, episode.measurements))
-    *_, seconds_lost = episode.measurements
-    assert episode.problems == []
+    *_, seconds_lost, oom_kills = episode.measurements
+    assert (episode.problems, oom_kills.value) == ([], 0)
     assert seconds_lost.value <= MAX_LOST

@@ -14,7 +14,8 @@ def test_fault_loses_no_increment(system, name):
     [fault] = [fault for fault in FAULTS if fault.name == name]
     episode = run_episode(system, fault)
     print(fault.title, *map(str, episode.measurements))
-    assert episode.problems == []
+    *_, oom_kills = episode.measurements
+    assert (episode.problems, oom_kills.value) == ([], 0)
 
 
 def test_restore_returns_to_exported_count(system, tmp_path):
