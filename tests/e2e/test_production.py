@@ -51,7 +51,7 @@ def test_production_stack_requires_tokens_and_uploads_backups(system, stranger, 
             "namespace": NAMESPACE,
             # This machine may be smaller than production's nodes.
             "etcdCpuRequest": "50m",
-            "etcdMemoryRequest": "128Mi",
+            **{f"{pod}MemoryRequest": "128Mi" for pod in ("etcd", "counter", "backup")},
             "offsiteEndpoint": garage.endpoint,
             "offsiteRegion": REGION,
             "offsiteAccessKeyId": garage.access_key_id,

@@ -25,7 +25,9 @@ def test_defaults_and_checklist_fit_together(monkeypatch):
     page = (ROOT / "docs/production.md").read_text()
     checklist = yaml.safe_load(page.partition("```yaml\n")[2].partition("```")[0])["config"]
     sizes = {key.partition(":")[2]: value for key, value in checklist.items() if re.search("Storage|Memory", key)}
-    assert warnings_for({}, monkeypatch) == warnings_for(sizes, monkeypatch) == []
+    larger = dict(re.findall(r"`(\w+): (\d+Gi)`", page))
+    assert larger.items() >= LARGE.items()
+    assert [warnings_for(settings, monkeypatch) for settings in ({}, sizes, sizes | larger)] == [[], [], []]
 
 
 @pytest.mark.parametrize(
@@ -44,7 +46,7 @@ def test_suggested_size_ends_the_warning(monkeypatch, settings, key):
 
 
 def test_update_timeout_grows_with_the_capacity():
-    """With the checklist's sizes, one member has needed 245 s to start."""
+    """With ten million keys, one member has needed 245 s to start."""
     members = run_program(dev_config() | LARGE).find("kubernetes:apps/v1:StatefulSet", "etcd")
     assert int(members.options.customTimeouts.update.removesuffix("s")) > 3 * 2 * 245
 
@@ -56,6 +58,6 @@ def hash_check_interval(settings):
 
 
 def test_large_member_can_catch_up_between_checks():
-    """With the checklist's sizes, one check has stalled a restarted member for 293 s."""
+    """With ten million keys, one check has stalled a restarted member for 293 s."""
     assert hash_check_interval(LARGE) > 3 * 293
     assert hash_check_interval({}) == 60
