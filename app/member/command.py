@@ -3,7 +3,8 @@
 A healthy member logs these warnings, all of which are harmless:
 
 - "simple token is not cryptographically signed": etcd issues tokens only for passwords, and our users have none.
-- "found invalid file under data directory": etcd ignores our files `marker` and `joining`.
+- "found invalid file under data directory": etcd ignores our files `marker` and `joining`, which have to move with
+  the data.
 - "remotes server has mismatching etcd version", every five seconds on the leader: the controller keeps etcd in its
   downgrade mode, so that an upgrade can be rolled back. "failed to cancel downgrade" means that the mode was off.
 - "failed to apply request" for a role or user: the controller creates them without checking whether they exist.

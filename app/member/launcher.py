@@ -30,7 +30,8 @@ from service.web import WebError
 
 _RETRY_INTERVAL = 0.2
 
-# A data dir has this file until the leader's data have arrived. So the order `Start` can resume a join.
+# A data dir has this file until the leader's data have arrived. After an interrupted join, the controller may send the
+# order `Start`, which does not say that the member is still joining.
 _JOINING_FLAG = "joining"
 
 # Errors that mean that the volume or its quota is full. They are retried, because they go away once space is freed.

@@ -34,11 +34,11 @@ class Fault:
     max_lost: float = 0.0  # seconds of increments that may be lost; if 0, the count epoch must not change
     needs_bucket: bool = False  # whether the count survives only in the bucket, which starts a new count epoch
     restores: bool = False  # whether clients wait until etcd has been restored
-    max_restarts: float = 1.6  # a full deployment's `max_seconds`, or its `max_gap` if it restores, in member restarts
+    goal_in_restarts: float = 1.6  # the time goal in a full deployment, as a multiple of a member's restart
 
     def when_full(self, restart_seconds: float) -> "Fault":
         """Return this fault with the goals for a full deployment, in which a member's restart takes this long."""
-        seconds = round(self.max_restarts * restart_seconds, 1)
+        seconds = round(self.goal_in_restarts * restart_seconds, 1)
         if self.restores:
             return replace(self, max_gap=self.max_gap and max(self.max_gap, seconds))
         return replace(self, max_seconds=self.max_seconds and max(self.max_seconds, seconds))
@@ -253,7 +253,7 @@ FAULTS = (
         lambda it: _cut_zone(it, it.ready_pods("etcd-controller")[0]),
         max_gap=3,
     ),
-    Fault("etcd-rolled", "etcd is rolled", _roll_members, max_gap=1, max_seconds=90, max_restarts=3 * 1.6),
+    Fault("etcd-rolled", "etcd is rolled", _roll_members, max_gap=1, max_seconds=90, goal_in_restarts=3 * 1.6),
     Fault("rolled-with-one-hanging", "etcd is rolled, a member hangs", lambda it: _roll_members(it, [0]), 3),
     # Kubernetes needs up to 24 s to notice that the two members are not ready, and their pods need 10 s to terminate.
     Fault("rolled-with-two-hanging", "etcd is rolled, two hang", lambda it: _roll_members(it, [0, 1]), 60),
@@ -275,7 +275,7 @@ FAULTS = (
         lambda it: lose_volumes(it, it.pods("etcd")),
         max_gap=60,
         restores=True,
-        max_restarts=3,
+        goal_in_restarts=3,
     ),
     Fault(
         "all-lost",
@@ -284,7 +284,7 @@ FAULTS = (
         max_gap=60,
         max_lost=1,
         restores=True,
-        max_restarts=3,
+        goal_in_restarts=3,
     ),
     *(
         Fault(name, title, inject, max_gap=None, max_lost=MAX_LOST, needs_bucket=True)
