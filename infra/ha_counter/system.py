@@ -5,10 +5,9 @@ from weakref import WeakSet
 
 import pulumi
 
-from ha_counter.checks.inspection import inspect_cluster, warn_about_placement, warn_about_sizes
+from ha_counter.checks.inspection import warn_about_placement
 from ha_counter.checks.watcher import watch
 from ha_counter.config.args import HaCounterArgs
-from ha_counter.config.exposure import warn_about_exposure
 from ha_counter.config.outputs import resolved
 from ha_counter.config.parsing import add_defaults
 from ha_counter.config.settings import Settings
@@ -16,59 +15,23 @@ from ha_counter.resources.backup import Backup, make_claim
 from ha_counter.resources.certificates import Certificates
 from ha_counter.resources.controller import Controller
 from ha_counter.resources.counter import Counter
+from ha_counter.resources.destination import Destination
 from ha_counter.resources.endpoints import Endpoints
 from ha_counter.resources.etcd import EtcdCluster
-from ha_counter.resources.fixed_settings import first_values
-from ha_counter.resources.images import Images, make_pull_secrets
+from ha_counter.resources.images import Images
 from ha_counter.resources.monitoring import Monitoring
-from ha_counter.resources.namespaces import make_namespace
 from ha_counter.resources.network_policies import NetworkPolicies
 from ha_counter.resources.nfs import NfsServer, NfsVolume
-from ha_counter.resources.providers import make_provider
-from ha_counter.resources.shared import SharedArgs, unprotected
-from ha_counter.resources.volume_growth import grow_volumes, warn_about_growth
+from ha_counter.resources.volume_growth import warn_about_growth
 
 
 def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[str, Any]:
     """Declare all parts in dependency order, and return the stack's outputs."""
-    resolved(settings, warn_about_exposure)
-    resolved(settings, warn_about_sizes)
-    # The inspection's result is not secret, even if it was obtained with a secret kubeconfig.
-    inspection = pulumi.Output.unsecret(pulumi.Output.from_input(resolved(settings, inspect_cluster)))
-    verified = first_values(settings, inspection, parent)
-    member_volume_size = grow_volumes(settings, verified, parent)
-    # The context is known only after the checks that no fixed setting has changed, and that the volumes can get their
-    # sizes. Everything else needs the context, and so waits for these checks.
-    context = pulumi.Output.all(verified, member_volume_size).apply(lambda both: str(both[0]["context"]))
-    cluster = make_provider("cluster", settings, context, parent, adopts=False)
-    # Don't rename this provider, or Pulumi would replace all objects that it has created.
-    adopting = make_provider("namespace", settings, context, parent, adopts=True)
-    in_cluster = pulumi.ResourceOptions(parent=parent, provider=cluster)
-    retained = unprotected(pulumi.ResourceOptions(parent=parent, provider=adopting, retain_on_delete=True))
-    after_check = pulumi.ResourceOptions(parent=parent, provider=cluster, depends_on=[cluster])
-
-    existing = inspection.namespaces.apply(lambda namespaces: namespaces.get(""))
-    if settings["create_namespace"]:
-        namespace = make_namespace("namespace", settings["namespace"], "restricted", existing, retained)
-        namespace_name, namespace_uid = namespace.metadata.name, namespace.metadata.uid
-    else:
-        namespace_name = context.apply(lambda _: settings["namespace"])
-        namespace_uid = existing.apply(lambda metadata: (metadata or {}).get("uid", ""))
-    images = Images(settings, namespace_uid, after_check)
-    shared = SharedArgs(
-        settings=settings,
-        namespace=namespace_name,
-        existing_namespaces=inspection.namespaces,
-        member_volume_size=member_volume_size,
-        images=images.references,
-        node_selector=images.node_selector,
-        pull_secrets=make_pull_secrets("registry-login", settings, namespace_name, in_cluster),
-        tls_secrets=Certificates(settings, namespace_name, after_check).secret_names if settings["etcd_tls"] else {},
-        opts=in_cluster,
-        retained=retained,
-    )
+    cluster = Destination(settings, parent)
+    images = Images(settings, cluster.namespace_uid, cluster.after_checks)
+    certificates = Certificates(settings, cluster.namespace, cluster.after_checks) if settings["etcd_tls"] else None
+    shared = cluster.shared_args(images, certificates)
     NetworkPolicies(shared)
-    monitoring = [Monitoring(shared)] if settings["monitoring"] == "operator" else []
 
     endpoints = Endpoints(shared)  # the ConfigMap `etcd-config`
     backup = None
@@ -80,16 +43,18 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
         case "claim":
             backup = Backup(shared, endpoints, settings["snapshot_claim"] or make_claim(shared))
     controller = Controller(shared, endpoints, backup)
-    etcd = EtcdCluster(shared, controller, backup)
-    # The members' placement is known once they run.
-    etcd.stateful_set.urn.apply(lambda _: resolved(settings, warn_about_placement))
+    etcd = EtcdCluster(shared, controller, backup)  # the members' pods and Services
+    monitoring = [Monitoring(shared)] if settings["monitoring"] == "operator" else []
     # Deploy the replicas after etcd, which they need, so that a failed rollout points to a problem in the replicas.
-    # They also depend on the alerts, so that a protected counter keeps its alerts (see `unprotected`).
-    counter = Counter(shared, endpoints, after=[etcd.stateful_set, *monitoring])
+    # They also depend on the alerts, so that a protected counter keeps its alerts (see `shared.unprotected`).
+    counter = Counter(shared, endpoints, after=[etcd.stateful_set, *monitoring])  # the Deployment and its Service
+
+    # These checks need running pods, or report on the pods while they start.
+    etcd.stateful_set.urn.apply(lambda _: resolved(settings, warn_about_placement))
     if not pulumi.runtime.is_dry_run():
         counter.deployment.urn.apply(lambda _: resolved(settings, warn_about_growth))
     backup_service = backup.service if backup else None
-    _: pulumi.Output[None] = namespace_name.apply(
+    _: pulumi.Output[None] = cluster.namespace.apply(
         lambda name: watch(settings, name, backup_service, etcd.stateful_set, counter.deployment)
     )
 
@@ -97,7 +62,7 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
     return {
         "nodeport": counter.node_port,
         "url": counter.url,
-        "namespace": namespace_name,
+        "namespace": cluster.namespace,
         "images": images.references,
         "etcdEndpoints": endpoints.urls,
         "backupUrl": backup.url if backup else "",
