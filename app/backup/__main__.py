@@ -10,6 +10,7 @@ import tempfile
 from backup import commands
 from backup.api import create_app
 from backup.metrics import Metrics
+from backup.offsite.credentials import bucket_credentials
 from backup.service import Backup
 from backup.settings import MAX_DATABASE_BYTES, Settings
 from etcd.endpoints import read_settings
@@ -35,6 +36,8 @@ def main() -> int:
     arguments = parser.parse_args()
     try:
         settings = read_settings(Settings, os.environ)
+        if settings.offsite_url:
+            bucket_credentials(settings)  # report missing credentials like any other missing variable
     except SettingsError as error:
         print(error, file=sys.stderr)
         return 2

@@ -53,6 +53,16 @@ def test_controller_without_service_account_exits():
     assert (process.returncode, output.partition(": ")[0]) == (1, "the pod has no Kubernetes service account")
 
 
+@pytest.mark.usefixtures("no_aws")
+def test_backup_without_bucket_credentials_exits():
+    loopback = {name: url for name, url in os.environ.items() if name.startswith("AWS_")}
+    bucket = {"OFFSITE_URL": "s3://numbers", "OFFSITE_OWNER": "a/b", "OFFSITE_ENDPOINT": "http://127.0.0.1:1"}
+    process = start("-m", "backup", **BACKUP, **bucket, **loopback)
+    output, _ = process.communicate(timeout=60)
+    assert process.returncode == 2
+    assert "no workload identity was injected" in output.splitlines()[-1]
+
+
 def test_backup_serves_without_etcd(tmp_path, unused_ports):
     port, metrics_port, etcd = map(str, unused_ports)
     folders = {"SNAPSHOTS_DIR": str(tmp_path), "SCRATCH_DIR": str(tmp_path)}

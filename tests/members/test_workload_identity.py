@@ -16,6 +16,7 @@ from urllib.parse import parse_qsl, urlsplit
 import pytest
 
 from backup.offsite.bucket import BEGINNING, Bucket
+from backup.offsite.credentials import bucket_credentials
 from backup.offsite.errors import OffsiteError
 from backup.settings import Settings
 from local.garage import BUCKET, REGION
@@ -215,4 +216,4 @@ def test_metadata_service_of_ecs_is_refused(monkeypatch, path):
     monkeypatch.setenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", path)
 
     with pytest.raises(SettingsError, match="AWS_CONTAINER_CREDENTIALS_RELATIVE_URI is set, but must not be"):
-        settings_for("http://127.0.0.1")
+        bucket_credentials(settings_for("http://127.0.0.1"))

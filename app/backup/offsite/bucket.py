@@ -22,8 +22,9 @@ from typing import IO, TYPE_CHECKING
 from obstore.exceptions import BaseError, PermissionDeniedError
 from obstore.store import S3Store
 
+from backup.offsite.credentials import bucket_credentials
 from backup.offsite.errors import BucketErrors, OffsiteError
-from backup.settings import Settings, bucket_credentials
+from backup.settings import Settings
 from backup.snapshots import Snapshot
 from member.messages import DataVersion
 
