@@ -16,7 +16,11 @@ from etcd.member import MemberClient
 from etcd.status import Status
 from member.addresses import CLIENT_PORT, MAX_MEMBERS, PEER_PORT, member_name, url_of
 from service import versions, web
-from service.tls import CertificateError, Identity, is_expiry
+from service.certificate_expiry import (
+    is_expiry,
+    own_deadlines,
+)
+from service.tls import CertificateError, Identity
 
 _log = logging.getLogger(__name__)
 
@@ -127,7 +131,7 @@ class Members:
 
     def _has_expired(self) -> bool:
         try:
-            return self._identity is not None and self._identity.expires_at() < time.time()
+            return self._identity is not None and own_deadlines(self._identity).expires_at < time.time()
         except CertificateError as error:
             return is_expiry(error)
 

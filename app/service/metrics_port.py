@@ -13,9 +13,14 @@ from prometheus_client import (
     generate_latest,
 )
 
+from service.certificate_expiry import (
+    EXPIRED,
+    Deadlines,
+    own_deadlines,
+)
 from service.falcon_app import FunctionResource, new_app
 from service.http_server import HttpServer
-from service.tls import EXPIRED, CertificateError, Deadlines, Identity
+from service.tls import CertificateError, Identity
 
 _log = logging.getLogger(__name__)
 
@@ -61,7 +66,7 @@ def serve_metrics(
 
 def _deadlines_of(identity: Identity) -> Deadlines:
     try:
-        return identity.deadlines()
+        return own_deadlines(identity)
     except CertificateError as error:
         _log.error(
             "the certificate in %s would be rejected by peers: %s. Renew it with `pulumi up` or your own issuer",

@@ -11,11 +11,15 @@ from typing import Any
 
 from prometheus_client import CollectorRegistry
 
+from service.certificate_expiry import (
+    deadlines_or_expired,
+    own_deadlines,
+)
 from service.environment import parse_log_level, parse_nonblank, parse_port, variable
 from service.falcon_app import FunctionResource
 from service.http_server import HttpServer
 from service.metrics_port import serve_metrics
-from service.tls import TLS_DIR_VARIABLE, CertificateError, Identity, deadlines_or_expired
+from service.tls import TLS_DIR_VARIABLE, CertificateError, Identity
 from service.tls_proxy import start_tls_proxy
 
 _log = logging.getLogger(__name__)
@@ -63,6 +67,6 @@ def certificate_fields(identity: Identity | None) -> dict[str, float]:
     """Return the fields of /status that have the certificate's deadlines."""
     if identity is not None:
         with suppress(CertificateError):  # `metrics_port.py` logs certificate errors other than expiry
-            deadlines = deadlines_or_expired(identity.deadlines)
+            deadlines = deadlines_or_expired(lambda: own_deadlines(identity))
             return {"certificate_expires_at": deadlines.expires_at, "certificate_due_at": deadlines.due_at}
     return {}

@@ -18,6 +18,9 @@ from etcd.endpoints import Endpoint
 from etcd.member import MemberClient
 from member.command import FirstMember
 from member.standalone_etcd import run_standalone
+from service.certificate_expiry import (
+    own_deadlines,
+)
 from service.tls import parse_identity
 from tests.app.counter.replica_settings import SETTINGS
 from tests.app.identities import Identities
@@ -52,7 +55,7 @@ def test_programs_reach_member_with_chains(issue, start_observed_member, tmp_pat
     set_up_users(members.client_of(0).auth)
 
     endpoint = endpoint_for(issue("counter"))
-    assert endpoint.identity.expires_at() > time.time()
+    assert own_deadlines(endpoint.identity).expires_at > time.time()
     with running_replicas([endpoint], count=1) as [running]:
         assert increment(running.replica).value == 1
         reader = StatusReader(running.replica, replace(SETTINGS, identity=endpoint.identity, etcd_endpoints=[endpoint]))

@@ -13,6 +13,9 @@ from counter.replica import Replica
 from counter.status.status import StatusReader
 from etcd.client import EtcdClient
 from etcd.endpoints import Endpoint
+from service.certificate_expiry import (
+    own_deadlines,
+)
 from service.program import certificate_fields
 from tests.app.counter.replica_settings import SETTINGS
 from tests.app.identities import Flaw, Identities
@@ -59,7 +62,10 @@ def test_status_names_expired_and_expiring_certificates(start_tls_member, identi
 @pytest.mark.parametrize("flaw", [None])
 def test_status_judges_pods_of_both_releases(member, identities, monkeypatch):
     identity = identities.make("backup", days=(0, 80))
-    statuses = {"new": certificate_fields(identity), "earlier": {"certificate_expires_at": identity.expires_at()}}
+    statuses = {
+        "new": certificate_fields(identity),
+        "earlier": {"certificate_expires_at": own_deadlines(identity).expires_at},
+    }
     monkeypatch.setattr("counter.status.status._fetch_status", statuses.get)
     urls = {"backup_status_url": "new", "controller_status_url": "earlier"}
     with troubles_of(member, identities.make("counter"), **urls) as troubles:

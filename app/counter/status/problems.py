@@ -6,7 +6,7 @@ from typing import Any
 
 from counter.status.members import MemberStatus
 from etcd.keys import repair_hint
-from service.tls import Deadlines
+from service.certificate_expiry import Deadlines
 
 # Report a problem if the backup journal lags by more than this many seconds. One or two are normal.
 _MAX_LAG = 10.0

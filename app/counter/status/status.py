@@ -23,7 +23,15 @@ from counter.status.members import member_statuses
 from etcd.member import MemberClient
 from service import web
 from service.advice import add_flags
-from service.tls import MAX_NOTICE, Deadlines, deadlines_or_expired
+from service.certificate_expiry import (
+    MAX_NOTICE,
+    Deadlines,
+    ca_deadlines,
+    deadlines_or_expired,
+    needs_restart,
+    own_deadlines,
+    server_deadlines,
+)
 
 # Seconds for which a response is cached.
 _MAX_AGE = 1.0
@@ -46,9 +54,9 @@ class StatusReader:
         self._members = {f"etcd-{number}": member for number, member in enumerate(members)}
         self._certificates: dict[str, Callable[[], Deadlines]] = {}  # by certificate owner
         if identity := settings.identity:
-            self._certificates["this replica"] = identity.deadlines
+            self._certificates["this replica"] = partial(own_deadlines, identity)
             for name, member in zip(self._members, settings.etcd_endpoints, strict=True):
-                self._certificates[name] = partial(identity.server_deadlines, member.host, member.port, _CALL_TIMEOUT)
+                self._certificates[name] = partial(server_deadlines, identity, member.host, member.port, _CALL_TIMEOUT)
         self._history = History(lambda: replica.epoch_state)
         self._history.start()
         self._threads = ThreadPoolExecutor(2 * len(members) + 3, "status")
@@ -105,10 +113,10 @@ class StatusReader:
         identity = self._settings.identity
         if identity is None:
             return ()
-        if identity.needs_restart():
+        if needs_restart(identity):
             return problems.of_changed_authorities()
         known = {owner: deadlines for owner, deadlines in certificates.items() if deadlines is not None}
-        return problems.of_certificates(identity.authority_deadlines(), known, time.time())
+        return problems.of_certificates(ca_deadlines(identity), known, time.time())
 
 
 def _deadlines_in(status: Mapping[str, Any]) -> Deadlines | None:

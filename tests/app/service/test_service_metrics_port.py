@@ -6,6 +6,9 @@ from http.client import HTTPConnection
 
 from prometheus_client import CollectorRegistry, Gauge
 
+from service.certificate_expiry import (
+    own_deadlines,
+)
 from service.metrics_port import serve_metrics
 from service.sockets import raise_open_file_limit
 from tests.app.identities import Flaw
@@ -37,8 +40,8 @@ def test_metrics_port_serves_metrics_status_and_health(unused_port):
 def test_metrics_show_when_certificate_expires(identities, unused_ports, caplog):
     identity, registry = identities.make("backup"), CollectorRegistry()
     serve_metrics(unused_ports[0], registry, identity, {})
-    assert registry.get_sample_value(CERTIFICATE) == identity.expires_at()
-    assert registry.get_sample_value(DUE) == identity.deadlines().due_at
+    assert registry.get_sample_value(CERTIFICATE) == own_deadlines(identity).expires_at
+    assert registry.get_sample_value(DUE) == own_deadlines(identity).due_at
     assert caplog.text == ""
 
     identity, registry = identities.make("backup", Flaw.EXPIRED), CollectorRegistry()
