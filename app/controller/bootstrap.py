@@ -75,7 +75,11 @@ class _Situation:
 
     @property
     def is_held_by_other_history(self) -> bool:
-        """Whether members must wait because another deployment continued the count, and no request can resolve that."""
+        """Whether members must not start, because another deployment has counted on from the same bucket.
+
+        This deployment would return the same values again. So it waits until an operator runs `ha-counter restore`
+        with data that are available.
+        """
         bucket = self.facts.bucket
         return (
             bucket.has_other_history

@@ -97,7 +97,8 @@ def encode_record(record: Record, writer: str) -> dict[str, str]:
 
 
 def encode_request(request: ManualRequest) -> str:
-    """Return a request as JSON, in which its kind has the key `wish`."""
+    """Return a manual request as the JSON that the ConfigMap stores."""
+    # The field `kind` is stored as "wish", because earlier releases read and write it under that name.
     return json.dumps({"wish" if name == "kind" else name: value for name, value in asdict(request).items()})
 
 

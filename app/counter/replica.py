@@ -157,7 +157,8 @@ class Replica:
         result = state.result(result_key) if result_key is not None and self.has_receipt else None
         total = state.total_of(name).value
         increment.may_need_room = result is None and (result_key is not None or not total)
-        # If the result is above the total, either the counter was deleted or this replica lags. Only etcd can tell.
+        # Answer a retry from memory, unless the key's value is above the counter's total. In that case, either the
+        # counter was deleted or this replica lags, and only etcd can tell which.
         if result is not None and keys.first_number(result) <= total:
             increment.settle_retry(outcome_from_result(result, by, total))
             return increment

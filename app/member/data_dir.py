@@ -116,7 +116,7 @@ class DataDir:
             raise OSError(errno.ENOSPC, f"the restore needs {needed >> 20} MiB, but only {available >> 20} are free")
 
     def _empty_old_raft_log(self) -> None:
-        """Truncate the segments in `aside`. They can't be deleted, because `epoch_of` of all releases looks for one."""
+        """Empty the Raft log files in `aside`, but keep them, because all releases recognize a data dir by them."""
         for segment in _raft_log_in(self.aside).glob("*"):
             os.truncate(segment, 0)
 

@@ -112,7 +112,7 @@ class Launcher:
             can_start = report.data is not None and time.monotonic() - self._last_answer_at > CONTROLLER_TIMEOUT
             return Start() if can_start else Wait(str(error))
         self._last_answer_at = time.monotonic()
-        self._problem = ""  # the problem was with the previous order
+        self._problem = ""  # the controller now knows why its previous order failed
         # The controller may need the revisions to see which member has the newest data.
         self._reports_revisions |= isinstance(order, Wait)
         return order

@@ -108,13 +108,13 @@ def _database_of(source: str, member: MemberSettings, data_dir: DataDir) -> Iter
 def keep_receipts(etcd: StandaloneEtcd) -> None:
     """Detach the receipts from their leases, which would expire while a long journal is replayed.
 
-    The recovery would then not notice if one of these replicas is missing.
+    The receipts list the replicas that were counting. Without them, the recovery would not notice a missing replica.
     """
     etcd.put_all((pair.key.decode(), "") for pair in etcd.read_prefix("w/"))
 
 
 def merge_totals(etcd: StandaloneEtcd, totals: dict[str, int | None]) -> None:
-    """Raise each counter to its total in another history, if that is larger. Invalid totals stay as they are.
+    """Raise each counter to another deployment's total, if that is larger. Invalid totals stay as they are.
 
     The totals that are not larger are removed from `totals`. A copy would not fit into the member's memory.
     """

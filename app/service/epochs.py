@@ -39,7 +39,7 @@ _STOPPING = "000"
 
 
 class Format1(Enum):
-    """The states of data that still have to be migrated."""
+    """The states of data in the oldest format, which still have to be migrated. See the table above."""
 
     COMPLETE = auto()
     RECOVERING = auto()
@@ -83,7 +83,8 @@ class Epoch:
     format_1: Format1 | None = None
 
     def encode(self) -> bytes:
-        """Return the etcd key's value. STOPPING is the only format 1 state that is ever written."""
+        """Return the etcd key's value, as the table above describes it."""
+        # Only old releases wrote the other states of format 1. This one reads them, and migrates the data.
         assert self.format_1 in (None, Format1.STOPPING)
         words: list[object] = [self.number, self.count_epoch]
         if view := self.restored_view:

@@ -51,7 +51,7 @@ class Totals:
         return len(self.by_name.keys() - {""}) + self.omitted
 
     def of(self, name: str) -> Total:
-        """Return a counter's total. For a counter that a limit has omitted, the result is wrong."""
+        """Return a counter's total. Use this only if `omitted` is 0, because an omitted counter seems to be at 0."""
         if name not in self.by_name:
             return 0 if self.is_known else "unknown"
         total = self.by_name[name]
@@ -93,7 +93,8 @@ def read_range(kube: Kube, namespace: str, start: str, end: str, limit: int = 0,
         by_name |= totals_in(answer, "kvs")
         if limit or not answer.get("more"):
             return Totals(by_name, omitted=count - len(by_name))
-        start = key_of(next(reversed(by_name)))  # an argument can't end with a zero byte, so read this key again
+        # Read the last key again. Skipping it takes a trailing zero byte, which etcdctl's arguments can't hold.
+        start = key_of(next(reversed(by_name)))
 
 
 def key_of(name: str) -> str:

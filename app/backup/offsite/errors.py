@@ -74,7 +74,7 @@ class BucketErrors:
     def _identity_error(self, error: str) -> OffsiteError:
         """Return the error for a failure to get credentials from STS, or from the EKS Pod Identity Agent."""
         status, detail = _summarize(error)
-        if detail == status:  # the agent's errors are plain text
+        if detail == status:  # the Pod Identity Agent sends plain text
             detail += "".join(re.findall(r"status code: [^:\n]*(: .{1,300})", error)[:1]).rstrip(".")
         place = f"{self.url}: no credentials from {self.issuer_url}"
         if proxy := proxy_for(self.issuer_url):

@@ -33,7 +33,7 @@ class _Task(WSGITask):  # type: ignore[misc]
     """The object that calls the app for one request."""
 
     def __init__(self, channel: "Channel", request: Parser) -> None:
-        """Build the WSGI environment at once, because the request's work needs it."""
+        """Build the WSGI environment earlier than waitress does, because `TwoStepApp.begin` needs it."""
         super().__init__(channel, request)
         environ = self.get_environment()
         environ[ARRIVED] = time.monotonic()
@@ -44,7 +44,8 @@ class _Task(WSGITask):  # type: ignore[misc]
 class Channel(HTTPChannel):  # type: ignore[misc]
     """A connection to a `ThreadlessServer`. A request is parsed only when the previous response has been sent.
 
-    So a client that reads nothing costs one response, and the bytes of one read.
+    So if a client keeps sending requests, but reads no responses, the server buffers only one response for it, and the
+    input of one `recv` call.
     """
 
     request: Parser | None  # the request that is arriving
@@ -65,7 +66,7 @@ class Channel(HTTPChannel):  # type: ignore[misc]
         self.server.watch(self)
 
     def del_channel(self) -> None:
-        """Leave the server's loop, which waitress doesn't know. waitress calls this before it closes the socket."""
+        """Remove the socket from the server's selector. waitress calls this before it closes the socket."""
         self.server.unwatch(self)
         super().del_channel()
 
@@ -101,7 +102,7 @@ class Channel(HTTPChannel):  # type: ignore[misc]
     # Responses
 
     def task_class(self, _channel: "Channel", _request: Parser) -> _Task | None:
-        """Return the task whose work is done, instead of a new one."""
+        """Return the current request's task. waitress calls this to create one, but ours exists since parsing."""
         return self._task
 
     def service(self) -> None:
@@ -146,7 +147,7 @@ class Channel(HTTPChannel):  # type: ignore[misc]
         timeout = _ARRIVAL_TIMEOUT if self.request or self._has_ended else _IDLE_TIMEOUT
         if self._task or now - self._waiting_since <= (_CROWDED_TIMEOUT if is_crowded else timeout):
             return False
-        # If the socket is ready, then the client has done its part, and the loop is late.
+        # A socket that is ready waits for this server, so the delay is not the client's fault.
         if self.total_outbufs_len:
             return not self._is_ready_for(select.POLLOUT)
         return self._has_ended or not self._is_ready_for(select.POLLIN)

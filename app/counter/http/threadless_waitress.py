@@ -26,7 +26,7 @@ _OPTIONS = {
     # wait for the loop, which is a deadlock in the loop's own thread.
     "outbuf_overflow": sys.maxsize,
     "outbuf_high_watermark": sys.maxsize,
-    "clear_untrusted_proxy_headers": False,  # the app reads none of them
+    "clear_untrusted_proxy_headers": False,  # the app reads no X-Forwarded headers
     "log_socket_errors": False,  # a client that has become unreachable is no error of the replica
 }
 
@@ -121,7 +121,7 @@ class ThreadlessServer(ListeningServer):
     def handle_accept(self) -> None:
         """Accept all waiting connections. waitress accepts one in each round, which is too slow under load.
 
-        Only a shared listener keeps to one, or the first process to wake up would take all connections.
+        If several processes share the listener, accept only one, or the first process to wake up would take them all.
         """
         self._accept(1 if self._is_shared else self.adj.backlog)
 
@@ -129,7 +129,8 @@ class ThreadlessServer(ListeningServer):
         """Accept the clients that have already connected, and close the listener."""
         self._accept(self.adj.backlog)
         self.unwatch(self)
-        wasyncore.dispatcher.close(self)  # `self.close` would also close the trigger, which work may still pull
+        # `self.close` would also close the trigger, with which the requests in progress still have to wake the loop.
+        wasyncore.dispatcher.close(self)
 
     def _accept(self, max_connections: int) -> None:
         for _ in range(max_connections):

@@ -63,7 +63,8 @@ class TwoStepApp:
             return None
         try:
             work = arguments["work"] = begin(environ, **arguments)
-        except Exception as error:  # raise it in place of the responder, so that Falcon's error handlers get it
+        except Exception as error:
+            # Falcon's error handlers run only in the second step, so route to a responder that raises the error again.
             environ[_ROUTE] = resource, {method: partial(_raise, error)}, {}, template
             return None
         return work
@@ -71,7 +72,7 @@ class TwoStepApp:
 
 class _Router(CompiledRouter):
     def find(self, uri: str, req: falcon.Request | None = None) -> Any:  # noqa: ANN401  # Falcon's type is private
-        """Look up a route. Falcon passes its request, and gets the route that `TwoStepApp.begin` has prepared."""
+        """Look up a route for `TwoStepApp.begin`. When Falcon asks later, with `req`, return the route from `begin`."""
         return super().find(uri) if req is None else req.env.get(_ROUTE)
 
 

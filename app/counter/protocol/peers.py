@@ -194,7 +194,8 @@ def encode_batch(batch: Batch) -> bytes:
     """Encode a batch. The increments' limits and `above` values are appended as extra fields, but only if needed.
 
     A release that does not support limits or `above` must reject a batch that uses them, and the extra field makes it
-    do so. Such releases can read all other batches. They expect `counted` to include the batch itself.
+    do so. Such releases can read all other batches. For them, the encoded `counted` includes this batch's own
+    increments, although `Batch.counted` does not.
     """
     increments = [(each.name, each.by, each.result_key and each.result_key.hex()) for each in batch.increments]
     counted = batch.counted + sum(each.by for each in batch.increments)

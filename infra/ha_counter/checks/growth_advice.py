@@ -15,7 +15,7 @@ FlagsFor = Callable[[str], str]
 
 
 def missing_stateful_sets(cluster: Cluster, namespace: str) -> Iterator[str]:
-    """Yield a problem for each StatefulSet that a growth has deleted, and was interrupted before it created again."""
+    """Yield a problem for each StatefulSet that an interrupted growth has deleted, but not yet recreated."""
     for workload in (Workload.ETCD, Workload.NFS):
         own_namespace = namespace_of(workload, namespace)
         with suppress(CommandError):  # the user may lack permissions in this namespace
@@ -102,7 +102,7 @@ def _steps_to_replace_snapshots(workload: Workload, flags: str, own_flags: str) 
 
 
 def _has_expansion_begun(claim: Object) -> bool:
-    """Return whether a resizer has reported any progress. It does so before it calls the storage driver."""
+    """Return whether a claim's status shows an expansion. Kubernetes records one before it calls the storage driver."""
     status = claim["status"]
     return "allocatedResourceStatuses" in status or any(
         "Resiz" in each["type"] for each in status.get("conditions", [])

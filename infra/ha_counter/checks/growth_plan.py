@@ -64,12 +64,12 @@ def _require_none(problems: list[str]) -> None:
 
 
 def _differences(live: Volumes, size: str) -> Iterator[Resize]:
-    """Yield the claims that hold less than this size and request another one, and then a StatefulSet with another size.
+    """Yield the changes that bring a workload's claims, and its StatefulSet's claim template, to this size.
 
     The StatefulSet is last, so that it creates no claims of a size that the cluster has just refused.
     """
     for claim in live.bound:
-        if actual_bytes(claim) < in_bytes(size) != requested_bytes(claim):
+        if actual_bytes(claim) < in_bytes(size) and requested_bytes(claim) != in_bytes(size):
             yield Resize(claim, size)
     if live.stateful_set is not None and in_bytes(live.wanted_size) != in_bytes(size):
         yield Resize(live.stateful_set, size)

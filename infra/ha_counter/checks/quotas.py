@@ -30,7 +30,7 @@ def problems(cluster: Cluster, namespace: str, needed: Mapping[str, int]) -> Ite
         if quota["spec"].keys() & {"scopes", "scopeSelector"}:
             continue
         for resource, limit in quota["spec"].get("hard", {}).items():
-            # A quota may name a request without its prefix.
+            # In a quota, `ephemeral-storage` is short for `requests.ephemeral-storage`.
             if more := needed.get(resource) or needed.get(f"requests.{resource}"):
                 total = in_bytes(quota.get("status", {}).get("used", {}).get(resource, "0")) + more
                 if total > in_bytes(limit):

@@ -38,7 +38,7 @@ class Volumes:
         return [claim for claim in self.claims if is_growing(claim)]
 
     def smaller_than(self, size: str) -> list[Object]:
-        """Return the claims that have not been asked to grow to this size, and don't have it anyway."""
+        """Return the claims that neither request nor hold this size."""
         return [claim for claim in self.claims if max(requested_bytes(claim), actual_bytes(claim)) < in_bytes(size)]
 
     def has_smaller_quota(self, size: str) -> bool:

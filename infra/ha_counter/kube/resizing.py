@@ -41,7 +41,8 @@ def _try_to_recreate(cluster: Cluster, stateful_set: Object, size: str) -> None:
     try:
         cluster.request("POST", f"{_creation_path(path)}&dryRun=All", subject, _with_size(stateful_set, size))
     except RefusedError as error:
-        if error.status != HTTPStatus.CONFLICT:  # "already exists" is the last check
+        # The old StatefulSet still exists. The API server reports that only after all other checks have passed.
+        if error.status != HTTPStatus.CONFLICT:
             raise
 
 

@@ -36,10 +36,10 @@ _POLL_INTERVAL = 0.5
 def grow_volumes(
     settings: Settings, first_values: pulumi.Output[Mapping[str, str]], parent: pulumi.Resource | None
 ) -> pulumi.Output[int]:
-    """Grow the volumes to their configured sizes. Return the bytes of the smallest member volume, up to that size.
+    """Grow the volumes to their configured sizes. Return the smallest member volume's bytes, at most `etcdStorage`.
 
-    `first_values` are the stack's first settings, by config key. If the growth can't finish, the deployment fails
-    before anything has changed.
+    `first_values` are the settings of the stack's first deployment, by config key. If the growth can't finish, the
+    deployment fails before anything has changed.
     """
     is_preview = pulumi.runtime.is_dry_run()
     # Neither the plan nor the size is secret, even if they were read with a secret kubeconfig.
@@ -81,14 +81,18 @@ def _plan(first_values: Mapping[str, str], settings: Settings) -> Sequence[Resiz
 
 
 def _require_first_sizes(first_values: Mapping[str, str], settings: Settings, error: CommandError) -> None:
-    """Raise pulumi.RunError if a size has ever changed. Otherwise, the stack can do without the live volumes."""
+    """Raise pulumi.RunError if a size differs from the first deployment's. `error` is why the volumes can't be read.
+
+    With unchanged sizes, nothing has to grow, so the deployment can continue without reading the volumes.
+    """
     for workload, size in growth_plan.configured_sizes(settings).items():
         if in_bytes(size) != in_bytes(first_values[key := volumes.size_key_of(workload)]):
             raise pulumi.RunError(f"{key} has been changed, but the volumes' sizes can't be read: {error}") from None
 
 
 def _summarize(plan: Sequence[Resize]) -> dict[str, str]:
-    """Return the plan as the preview shows it. The objects' versions make it differ from any plan before it."""
+    """Return the plan as the preview shows it."""
+    # With the objects' versions, the Stash changes even if the same sizes are planned again, so that the hook runs.
     return {
         describe(each.item): f"{each.size}, from version {each.item['metadata']['resourceVersion']}" for each in plan
     }

@@ -28,7 +28,7 @@ class Counters(TwoStepResource):
         return self._replica.fetch_page(queries)
 
     def on_get(self, request: falcon.Request, response: falcon.Response, work: Work) -> None:
-        totals_by_query = result(work)  # includes the queries of other requests
+        totals_by_query = result(work)  # concurrent requests share one read, so pick out this request's part
         totals: dict[str, int | None] = {}
         for query in request.env[_QUERIES]:
             totals |= totals_by_query[query]

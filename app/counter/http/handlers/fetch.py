@@ -30,7 +30,7 @@ class Fetch(TwoStepResource):
         return self._replica.fetch(query)
 
     def on_get(self, request: falcon.Request, response: falcon.Response, work: Work, name: str = "") -> None:
-        totals_by_query = result(work)  # includes the queries of other requests
+        totals_by_query = result(work)  # concurrent requests share one read, so pick out this request's part
         total: int | None = totals_by_query[request.env[_QUERY]].get(name, 0)
         if total is None:
             raise falcon.HTTPServiceUnavailable(description=repair_hint(name))
