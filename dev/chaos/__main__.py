@@ -116,7 +116,9 @@ def _run(arguments: argparse.Namespace) -> None:
                 system = bucket.enter_context(with_bucket(system))
             if arguments.fill:
                 advance_raft_log(system)
-            with_goals = fault.when_full(episodes[0].seconds) if arguments.fill and episodes else fault
+            with_goals = fault
+            if arguments.fill and episodes:
+                with_goals = fault.when_full(episodes[0].seconds, has_many_counters=arguments.fill == "counters")
             episode = run_episode(system, with_goals, arguments.keyed)
             episodes.append(episode)
             cells = [episode.fault.title, *map(str, episode.measurements), "; ".join(episode.problems) or "exact"]

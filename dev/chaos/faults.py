@@ -17,6 +17,10 @@ from local.layout import Node
 from tools.commands import run
 from tools.waiting import wait_for
 
+# After a restore, each of the three replicas reads all counters before it counts. One such read takes about as long as
+# a member's restart, and the replicas share the machine's CPUs, and the only member that runs by then.
+_RESTARTS_TO_READ_COUNTERS = 3
+
 
 @dataclass(frozen=True)
 class Fault:
@@ -36,9 +40,10 @@ class Fault:
     restores: bool = False  # whether clients wait until etcd has been restored
     goal_in_restarts: float = 1.6  # the time goal in a full deployment, as a multiple of a member's restart
 
-    def when_full(self, restart_seconds: float) -> "Fault":
+    def when_full(self, restart_seconds: float, *, has_many_counters: bool) -> "Fault":
         """Return this fault with the goals for a full deployment, in which a member's restart takes this long."""
-        seconds = round(self.goal_in_restarts * restart_seconds, 1)
+        restarts = self.goal_in_restarts + (_RESTARTS_TO_READ_COUNTERS if self.restores and has_many_counters else 0)
+        seconds = round(restarts * restart_seconds, 1)
         if self.restores:
             return replace(self, max_gap=self.max_gap and max(self.max_gap, seconds))
         return replace(self, max_seconds=self.max_seconds and max(self.max_seconds, seconds))

@@ -47,7 +47,8 @@ def test_chaos_fails_if_inexact_or_goal_missed(tmp_path, monkeypatch, problems, 
         command._run(Namespace(faults="leader-killed", keyed=5, nodes=3, name="test", **EMPTY))
 
 
-def test_goals_when_full_follow_the_measured_restart(tmp_path, monkeypatch):
+@pytest.mark.parametrize(("kind", "restore_gap"), [("keys", 300), ("counters", 600)])
+def test_goals_when_full_follow_the_measured_restart(tmp_path, monkeypatch, kind, restore_gap):
     faults = []
 
     def run_episode(_system, fault, _keyed):
@@ -59,10 +60,10 @@ def test_goals_when_full_follow_the_measured_restart(tmp_path, monkeypatch):
     for name in ("fill", "admit_keys", "advance_raft_log", "picture"):
         monkeypatch.setattr(command, name, Mock(return_value=1))
     monkeypatch.setattr(command, "RESULTS", tmp_path)
-    options = EMPTY | {"fill": "keys", "faults": "volume-lost,all-volumes-lost"}
+    options = EMPTY | {"fill": kind, "faults": "volume-lost,all-volumes-lost"}
     command._run(Namespace(keyed=5, nodes=3, name="test", **options))
 
-    assert [(fault.max_seconds, fault.max_gap) for fault in faults] == [(None, 2), (160, 2), (None, 300)]
+    assert [(fault.max_seconds, fault.max_gap) for fault in faults] == [(None, 2), (160, 2), (None, restore_gap)]
 
 
 def test_losses_in_a_row_share_one_bucket(tmp_path, monkeypatch):
