@@ -192,7 +192,7 @@ def test_new_deployment_gets_count_of_old_one(operator):
 @pytest.mark.long
 def test_snapshots_of_a_rehearsal_are_cleaned_up(operator):
     """The program refuses a rehearsal on an export, so the test copies a rehearsal's files to production's volume."""
-    section, upgrading = "A rehearsal on production's export", ROOT / "docs/upgrading.md"
+    section, upgrading = "A rehearsal on production's export", ROOT / "docs/upgrading-old-releases.md"
     export = f"ha-counter export - --context {OLD} --namespace {NAMESPACE} > /dev/null"
     in_backup = f"kubectl exec -i deployment/etcd-backup --namespace {NAMESPACE}"
     operator.make_up(OLD)
