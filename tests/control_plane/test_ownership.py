@@ -105,9 +105,8 @@ def test_removed_pod_security_label_stays_removed(make, new_stack):
     for _ in range(2):
         assert make("up", "b") == ""
         assert namespace_labels(new_stack, new_stack.namespace)[ENFORCE] == "restricted"
-    [removal] = re.findall(
-        r"(?ms)^\$ kubectl (label namespace .*?[^\\])$", (ROOT / "docs/upgrading-old-releases.md").read_text()
-    )
+    page = (ROOT / "docs/upgrading-old-releases.md").read_text()
+    [removal] = re.findall(r"(?ms)^\$ kubectl (label namespace .*?[^\\])$", page)
     new_stack.kubectl(*removal.replace("NAME", new_stack.namespace).replace("\\", "").split())
 
     assert make("up", "b") == ""
