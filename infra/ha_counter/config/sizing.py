@@ -1,6 +1,6 @@
 """Limits and timeouts that follow from the configured sizes, so that a full deployment can restart and be restored.
 
-docs/performance.md has the measurements behind the factors. All sizes are in bytes.
+docs/performance.md and dev/chaos/README.md have the measurements behind the factors. All sizes are in bytes.
 """
 
 import math
