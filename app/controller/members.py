@@ -16,10 +16,7 @@ from etcd.member import MemberClient
 from etcd.status import Status
 from member.addresses import CLIENT_PORT, MAX_MEMBERS, PEER_PORT, member_name, url_of
 from service import versions, web
-from service.certificate_expiry import (
-    is_expiry,
-    own_deadlines,
-)
+from service.certificate_expiry import is_expiry, own_deadlines
 from service.tls import CertificateError, Identity
 
 _log = logging.getLogger(__name__)

@@ -13,11 +13,7 @@ from prometheus_client import (
     generate_latest,
 )
 
-from service.certificate_expiry import (
-    EXPIRED,
-    Deadlines,
-    own_deadlines,
-)
+from service.certificate_expiry import EXPIRED, Deadlines, own_deadlines
 from service.falcon_app import FunctionResource, new_app
 from service.http_server import HttpServer
 from service.tls import CertificateError, Identity

@@ -11,10 +11,7 @@ from typing import Any
 
 from prometheus_client import CollectorRegistry
 
-from service.certificate_expiry import (
-    deadlines_or_expired,
-    own_deadlines,
-)
+from service.certificate_expiry import deadlines_or_expired, own_deadlines
 from service.environment import parse_log_level, parse_nonblank, parse_port, variable
 from service.falcon_app import FunctionResource
 from service.http_server import HttpServer

@@ -18,9 +18,7 @@ from etcd.endpoints import Endpoint
 from etcd.member import MemberClient
 from member.command import FirstMember
 from member.standalone_etcd import run_standalone
-from service.certificate_expiry import (
-    own_deadlines,
-)
+from service.certificate_expiry import own_deadlines
 from service.tls import parse_identity
 from tests.app.counter.replica_settings import SETTINGS
 from tests.app.identities import Identities

@@ -13,9 +13,7 @@ from counter.replica import Replica
 from counter.status.status import StatusReader
 from etcd.client import EtcdClient
 from etcd.endpoints import Endpoint
-from service.certificate_expiry import (
-    own_deadlines,
-)
+from service.certificate_expiry import own_deadlines
 from service.program import certificate_fields
 from tests.app.counter.replica_settings import SETTINGS
 from tests.app.identities import Flaw, Identities

@@ -3,12 +3,7 @@ import time
 import pytest
 from cryptography import x509
 
-from service.certificate_expiry import (
-    EXPIRED,
-    deadlines_or_expired,
-    needs_restart,
-    own_deadlines,
-)
+from service.certificate_expiry import EXPIRED, deadlines_or_expired, needs_restart, own_deadlines
 from tests.app.identities import Flaw, Identities
 
 

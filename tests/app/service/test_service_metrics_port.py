@@ -6,9 +6,7 @@ from http.client import HTTPConnection
 
 from prometheus_client import CollectorRegistry, Gauge
 
-from service.certificate_expiry import (
-    own_deadlines,
-)
+from service.certificate_expiry import own_deadlines
 from service.metrics_port import serve_metrics
 from service.sockets import raise_open_file_limit
 from tests.app.identities import Flaw

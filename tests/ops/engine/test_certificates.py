@@ -2,9 +2,7 @@ import stat
 import time
 
 from ops.engine.certificates import CertificateStore
-from service.certificate_expiry import (
-    own_deadlines,
-)
+from service.certificate_expiry import own_deadlines
 from tests.app.identities import Identities, strict_x509
 from tests.ops.engine.small_programs import CLUSTER, SERVICE, error_of
 

@@ -2,9 +2,7 @@ import pytest
 
 from counter.status.members import MemberStatus
 from counter.status.problems import of_backup, of_bucket, of_certificates, of_controller, of_counters, of_members
-from service.certificate_expiry import (
-    Deadlines,
-)
+from service.certificate_expiry import Deadlines
 
 VOTER = MemberStatus("etcd-0", ready=True, votes=True, leads=True, revision=7, bytes=9)
 LEARNER = MemberStatus("etcd-1", ready=True, votes=False, leads=False, revision=7, bytes=9)
