@@ -109,7 +109,7 @@ def _delete_batch(deployment: Deployment, sorted_names: Sequence[str]) -> int:
 
 def _range_around(sorted_names: Sequence[str]) -> tuple[str, str]:
     """Return the smallest range of etcd keys that has these counters."""
-    # A range excludes its end. No longer name sorts before this end, because a space sorts before all their characters.
+    # A range excludes its end. The end "a " includes "a", but not "a-1", because a space sorts first.
     return key_of(sorted_names[0]), key_of(sorted_names[-1]) + " "
 
 

@@ -75,7 +75,7 @@ class _Situation:
 
     @property
     def is_held_by_other_history(self) -> bool:
-        """Whether members must not start, because another deployment has counted on from the same bucket.
+        """Whether members must not start, because another deployment has continued the count from the same bucket.
 
         This deployment would return the same values again. So it waits until an operator runs `ha-counter restore`
         with data that are available.

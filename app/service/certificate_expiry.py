@@ -1,4 +1,4 @@
-"""The times at which certificates expire, and from which the status and the alerts ask for their renewal."""
+"""The times at which certificates expire, and at which they become due for renewal."""
 
 import socket
 import ssl

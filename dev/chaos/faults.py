@@ -18,7 +18,7 @@ from tools.commands import run
 from tools.waiting import wait_for
 
 # After a restore, each of the three replicas reads all counters before it counts. One such read takes about as long as
-# a member's restart, and the replicas share the machine's CPUs, and the only member that runs by then.
+# a member's restart. The three reads add up, because they share the machine's CPUs and a single member.
 _RESTARTS_TO_READ_COUNTERS = 3
 
 

@@ -102,7 +102,7 @@ class Channel(HTTPChannel):  # type: ignore[misc]
     # Responses
 
     def task_class(self, _channel: "Channel", _request: Parser) -> _Task | None:
-        """Return the current request's task. waitress calls this to create one, but ours exists since parsing."""
+        """Return the current request's task. waitress calls this to create one, but ours already exists."""
         return self._task
 
     def service(self) -> None:
