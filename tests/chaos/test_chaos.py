@@ -47,7 +47,7 @@ def test_chaos_fails_if_inexact_or_goal_missed(tmp_path, monkeypatch, problems, 
         command._run(Namespace(faults="leader-killed", keyed=5, nodes=3, name="test", **EMPTY))
 
 
-@pytest.mark.parametrize(("kind", "restore_gap"), [("keys", 300), ("counters", 600)])
+@pytest.mark.parametrize(("kind", "restore_gap"), [("keys", 300), ("counters", 750)])
 def test_goals_when_full_follow_the_measured_restart(tmp_path, monkeypatch, kind, restore_gap):
     faults = []
 
