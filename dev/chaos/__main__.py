@@ -56,7 +56,7 @@ def main() -> int:
         "--pause",
         type=float,
         metavar="SECONDS",
-        help=f"how long each client waits after an increment (default: 0, or {_PAUSE_WHEN_FULL} with --fill)",
+        help=f"how long a client waits after an increment, on average (default: 0, or {_PAUSE_WHEN_FULL} with --fill)",
     )
     parser.add_argument(
         "--config",

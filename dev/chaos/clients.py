@@ -3,6 +3,7 @@
 import http.client
 import itertools
 import json
+import random
 import threading
 import time
 import uuid
@@ -48,7 +49,8 @@ def incrementing(
 
     def run_client(number: int) -> None:
         client = _Client(system, number, path, timeout)
-        while not finished.wait(system.pause):
+        # With equal pauses, the clients of one transaction would stay in step, and their pause would look like a gap.
+        while not finished.wait(random.uniform(0, 2 * system.pause)):
             increment = uuid.uuid4().hex
             if number < keyed:
                 for _ in range(2):

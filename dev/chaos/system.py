@@ -45,7 +45,7 @@ class System:
     """A deployed counter and its node port. Requests send `token` as a bearer token, unless it is empty.
 
     `project` is the folder from which the counter was deployed. `timeout` is how many seconds it gets to recover.
-    `pause` is the seconds that clients wait after each increment.
+    `pause` is the seconds that clients wait after each increment, on average.
     """
 
     target: Target
