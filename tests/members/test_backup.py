@@ -125,7 +125,8 @@ def test_paused_members_cause_no_gap_in_journal(writer, start_backup):
         member.resume()
         writer.cluster.wait_until_healthy()
     writer.close()
-    assert backup.export("latest")["count"] == writer.last_count
+    # etcd may have applied one more write than it confirmed, if the last one timed out.
+    assert backup.export("latest")["count"] in (writer.last_count, writer.last_count + 1)
     assert len(backup.overview()["snapshots"]) == 1, "the journal had no gap that needed a new snapshot"
 
 
