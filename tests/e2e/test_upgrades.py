@@ -30,6 +30,7 @@ def images(system):
     ("commit", "its_strategy"),
     [
         (PREVIOUS_RELEASE, "OnDelete"),
+        pytest.param("41f82618", "OnDelete", marks=pytest.mark.long),  # 1.5.0
         pytest.param("02eed6ca", "OnDelete", marks=pytest.mark.long),  # 1.4.0
         pytest.param("2a983578", "OnDelete", marks=pytest.mark.long),  # 1.3.0
         pytest.param("ad37783c", "OnDelete", marks=pytest.mark.long),  # 1.2.0
