@@ -187,7 +187,7 @@ def test_page_shows_lost_leader(system, tmp_path):
         page.emulate_screen(size=(DESKTOP[0], 830))
         lost = leader(system)["metadata"]["name"]
         system.kubectl("delete", "pod", lost, "--wait=false")
-        wait_for("that it is down", lambda: f"{lost} is down: 2 of 3 members vote." in page["state"])
+        wait_for("that it is down", lambda: f"{lost} did not answer in time." in page["state"])
         wait_for("another leader", lambda: "leads" in page["members"])
         page.driver.save_screenshot(str(pictures / "page-degraded.png"))
         wait_for("that all is well", lambda: page["state"] == "All is well")

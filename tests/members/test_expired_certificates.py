@@ -83,7 +83,7 @@ def test_renewal_in_place_needs_no_restart(start_observed_member, identities):
 
         wait_until(lambda: members.observe([0]).cluster_ids, "the controller reaches the peer port")
         wait_until(lambda: members.observe([0]).statuses, "the controller reaches the client port")
-        wait_until(lambda: not re.search("have expired|is down", troubles()), "the replica reaches the member")
+        wait_until(lambda: not re.search("have expired|did not answer", troubles()), "the replica reaches the member")
 
 
 def test_renewed_ca_needs_the_restart_that_status_advises(start_observed_member, identities):

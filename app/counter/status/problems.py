@@ -19,24 +19,24 @@ _MAX_OFFSITE_AGE = 60.0
 _MAX_ROOM_SHARE = 0.8
 
 
-def of_members(members: Sequence[MemberStatus], *, has_quorum: bool) -> Iterator[str]:
-    """Report the members that don't vote. `has_quorum` says whether this replica could read the count from etcd."""
-    if not has_quorum:
+def of_replica(*, can_count: bool, has_read_count: bool) -> Iterator[str]:
+    """Report if this replica can't count, or if etcd is slow. An increment waits longer for etcd than `/status`."""
+    if not can_count:
         yield "This replica can't count: etcd does not answer, is full, or is still being restored."
         yield "If this persists, `kubectl logs deployment/etcd-controller` says how to repair etcd."
         yield "Don't restart the replicas until then, because they remember the count."
-    not_voting = [member for member in members if not member.votes]
-    unreachable = [member for member in not_voting if member.votes is None]
-    # A quorum means that most members vote. If half or more seem not to, this replica just can't reach some of them.
-    if has_quorum and unreachable and 2 * len(not_voting) >= len(members):
-        yield "This replica gets no answer from the etcd members, so it can't tell how many of them vote."
-    elif not_voting:
-        names = ", ".join(member.name for member in not_voting)
-        verb = "is" if len(not_voting) == 1 else "are"
-        state = "down" if unreachable else "catching up"
-        yield f"{names} {verb} {state}: {len(members) - len(not_voting)} of {len(members)} members vote."
-        if unreachable:
-            yield f"`kubectl describe pod {' '.join(member.name for member in unreachable)}` says why."
+    elif not has_read_count:
+        yield "etcd did not return the count in time."
+
+
+def of_members(members: Sequence[MemberStatus]) -> Iterator[str]:
+    """Report the members that did not answer, or else those that don't vote. A slow member may still vote."""
+    if unreachable := [member.name for member in members if member.votes is None]:
+        yield f"{', '.join(unreachable)} did not answer in time."
+        yield f"If this persists, see `kubectl describe pod {' '.join(unreachable)}`."
+    elif not_voting := [member.name for member in members if not member.votes]:
+        names, verb = ", ".join(not_voting), "is" if len(not_voting) == 1 else "are"
+        yield f"{names} {verb} catching up: {len(members) - len(not_voting)} of {len(members)} members vote."
 
 
 def of_counters(invalid_totals: Collection[str]) -> Iterator[str]:

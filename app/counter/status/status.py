@@ -85,7 +85,8 @@ class StatusReader:
         certificates |= {"the controller": _deadlines_in(controller), "the backup service": _deadlines_in(backup)}
         troubles = [
             *self._certificate_problems(certificates),
-            *problems.of_members(members, has_quorum=totals is not None),
+            *problems.of_replica(can_count=self._replica.can_count, has_read_count=totals is not None),
+            *problems.of_members(members),
             *problems.of_counters(self._replica.epoch_state.invalid_totals),
             *problems.of_room(self._replica.room.used_share),
             *problems.of_controller(controller),

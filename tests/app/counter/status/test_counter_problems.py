@@ -10,35 +10,22 @@ UNREACHABLE = MemberStatus("etcd-2")
 
 
 @pytest.mark.parametrize(
-    ("members", "has_quorum", "sentences"),
+    ("members", "sentences"),
     [
-        ([VOTER, VOTER, VOTER], True, []),
-        (
-            [VOTER, VOTER, UNREACHABLE],
-            True,
-            ["etcd-2 is down: 2 of 3 members vote.", "`kubectl describe pod etcd-2` says why."],
-        ),
-        ([VOTER, LEARNER, VOTER], True, ["etcd-1 is catching up: 2 of 3 members vote."]),
+        ([VOTER, VOTER, VOTER], []),
+        ([VOTER, LEARNER, VOTER], ["etcd-1 is catching up: 2 of 3 members vote."]),
         (
             [VOTER, LEARNER, UNREACHABLE],
-            False,
-            [
-                "This replica can't count: etcd does not answer, is full, or is still being restored.",
-                "If this persists, `kubectl logs deployment/etcd-controller` says how to repair etcd.",
-                "Don't restart the replicas until then, because they remember the count.",
-                "etcd-1, etcd-2 are down: 1 of 3 members vote.",
-                "`kubectl describe pod etcd-2` says why.",
-            ],
+            ["etcd-2 did not answer in time.", "If this persists, see `kubectl describe pod etcd-2`."],
         ),
         (
-            [UNREACHABLE] * 3,
-            True,
-            ["This replica gets no answer from the etcd members, so it can't tell how many of them vote."],
+            [VOTER, MemberStatus("etcd-1"), UNREACHABLE],
+            ["etcd-1, etcd-2 did not answer in time.", "If this persists, see `kubectl describe pod etcd-1 etcd-2`."],
         ),
     ],
 )
-def test_members_without_vote_are_named(members, has_quorum, sentences):
-    assert list(of_members(members, has_quorum=has_quorum)) == sentences
+def test_members_without_vote_are_named(members, sentences):
+    assert list(of_members(members)) == sentences
 
 
 def test_invalid_total_comes_with_repair_command():

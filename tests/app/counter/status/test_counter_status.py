@@ -15,6 +15,11 @@ from service.metrics_port import serve_metrics
 from tests.app.counter.replica_settings import SETTINGS
 from tests.waiting import wait_until
 
+MEMBER_DID_NOT_ANSWER = [
+    "etcd-0 did not answer in time.",
+    f"If this persists, see `kubectl describe pod etcd-0 --namespace {SETTINGS.namespace}`.",
+]
+
 
 class FakeStatus:
     def on_get(self, _request, response):
@@ -45,7 +50,7 @@ def test_status_has_replicas_members_controller_and_backup(replica, store, reade
         "count": 1,
         "epoch": 1,
         "troubles": [
-            "This replica gets no answer from the etcd members, so it can't tell how many of them vote.",
+            *MEMBER_DID_NOT_ANSWER,
             repair_hint("sold").replace(" -- ", f" --namespace {SETTINGS.namespace} -- "),
             "Idempotency keys and counters use 90 % of their capacity. At 100 %, requests that add more get 429.",
             "docs/alerts.md#roomfillsup says how to find the responsible client, and how to free capacity.",
@@ -74,7 +79,24 @@ def test_unanswered_parts_are_null_after_timeout(store, reader_of, unused_ports,
     answer = json.loads(reader_of(f"http://127.0.0.1:{unused_ports[1]}").read().result(timeout=60))
     assert (answer["count"], answer["remembers_count"], answer["controller"]) == (None, False, None)
     assert answer["backup"] == {"snapshot_age": None, "log_lag": None, "offsite": None}
-    assert "This replica can't count" in answer["troubles"][0]
+
+
+def test_slow_etcd_is_not_reported_as_outage(replica, store, reader_of, monkeypatch):
+    monkeypatch.setattr("counter.replica.CLIENT_TIMEOUT", 600)
+    wait_until(lambda: replica.can_count)
+    with store.lock:
+        answer = json.loads(reader_of("").read().result())
+    assert answer["troubles"] == ["etcd did not return the count in time.", *MEMBER_DID_NOT_ANSWER]
+
+
+def test_replica_that_cannot_count_says_so(replica, store, reader_of):
+    store.is_down = True
+    wait_until(lambda: not replica.can_count)
+    assert json.loads(reader_of("").read().result())["troubles"][:3] == [
+        "This replica can't count: etcd does not answer, is full, or is still being restored.",
+        "If this persists, `kubectl logs deployment/etcd-controller --namespace a` says how to repair etcd.",
+        "Don't restart the replicas until then, because they remember the count.",
+    ]
 
 
 def test_many_callers_share_one_status(reader_of):
