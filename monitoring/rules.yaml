@@ -4,7 +4,7 @@
 # and the pods' own labels `app.kubernetes.io/name` and `app.kubernetes.io/part-of`, which distinguish our etcd from
 # others. The label `cluster` is needed only if the metrics come from several clusters.
 #
-# critical: nothing is counted, or the next failure may stop the counting. Page the on-call engineer.
+# critical: clients get no numbers, may get duplicates, or are one failure away from that. Page the on-call engineer.
 # warning: a problem lasts longer than the system takes to heal itself. Investigate it the same day.
 groups:
   # The objectives: 99.9 % of increments succeed, and 99 % of increments finish within 0.25 s.
@@ -85,8 +85,7 @@ groups:
           runbook: docs/alerts.md#roomfillsup
       - alert: KeysRefused
         expr: sum by (cluster, namespace) (rate(counter_increments_total{outcome="no_room"}[5m])) > 0
-        for: 5m
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations:
           summary: >-
             etcd in {{ $labels.namespace }} is out of capacity, so new idempotency keys and counters are rejected.
@@ -98,6 +97,39 @@ groups:
         annotations:
           summary: A counter in {{ $labels.namespace }} can't be incremented, because its total in etcd is not a number.
           runbook: docs/alerts.md#totalinvalid
+      # An increment that ends in an exception has no outcome, so IncrementsFail does not see it.
+      - alert: InternalErrors
+        expr: sum by (cluster, namespace) (rate(counter_http_requests_total{route="/increment", code="500"}[5m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Increments in {{ $labels.namespace }} fail with status 500.
+          runbook: docs/alerts.md#internalerrors
+      # Such replicas are not ready, so they get no increments whose failure they could report.
+      - alert: NoReplicaCounts
+        expr: max by (cluster, namespace) (counter_shard_owned) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: No replica in {{ $labels.namespace }} can count.
+          runbook: docs/alerts.md#noreplicacounts
+      # The next two alerts are warnings, because one mistaken client can fire them. Their `for` is longer than their
+      # window, so that a single mistake fires nothing. Scanners and the status page send requests without a token.
+      - alert: TokensRefused
+        expr: sum by (cluster, namespace, reason) (rate(counter_refusals_total{reason!="no_token"}[10m])) > 0
+        for: 12m
+        labels: {severity: warning}
+        annotations:
+          summary: A client in {{ $labels.namespace }} keeps getting 401 or 403 ({{ $labels.reason }}).
+          runbook: docs/alerts.md#tokensrefused
+      - alert: IncrementsInvalid
+        expr: |-
+          sum by (cluster, namespace, code)
+          (rate(counter_http_requests_total{route="/increment", code=~"400|409|422"}[10m])) > 0
+        for: 12m
+        labels: {severity: warning}
+        annotations:
+          summary: A client's increments in {{ $labels.namespace }} keep getting status {{ $labels.code }}.
+          runbook: docs/alerts.md#incrementsinvalid
 
   - name: ha-counter pods
     rules:
@@ -111,7 +143,7 @@ groups:
           or on ()
           absent(up{app_kubernetes_io_part_of="ha-counter"})
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations:
           summary: Prometheus has discovered no ha-counter pods, so no other alert can fire.
           runbook: docs/alerts.md#nothingwatched
@@ -251,12 +283,20 @@ groups:
 
       - record: namespace:count_epoch:max
         expr: max by (cluster, namespace) (counter_epoch > 0)
+      # The window must outlast the outage, during which no replica may report the previous count epoch.
       - alert: ValuesMayRepeat
-        expr: namespace:count_epoch:max > min_over_time(namespace:count_epoch:max[1h])
-        labels: {severity: warning}
+        expr: namespace:count_epoch:max > min_over_time(namespace:count_epoch:max[1d])
+        labels: {severity: critical}
         annotations:
           summary: Increments in {{ $labels.namespace }} may have been lost, so clients may get duplicate values.
           runbook: docs/alerts.md#valuesmayrepeat
+      - alert: AnotherDeploymentCounts
+        expr: max by (cluster, namespace) (backup_offsite_problem{reason="another deployment is counting"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Another deployment has continued the count of {{ $labels.namespace }}, so clients may get duplicates.
+          runbook: docs/alerts.md#anotherdeploymentcounts
 
   - name: ha-counter backup
     rules:

@@ -102,6 +102,17 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="KeysRefused"}', value: 1}
+  - name: "KeysRefused: a client that sends rarely"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_increments_total{namespace="n", outcome="no_room"}', values: 0x30 1x30}
+    promql_expr_test:
+      - {eval_time: 30m, expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', exp_samples: []}
+      - eval_time: 32m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="KeysRefused"}', value: 1}
   - name: TotalInvalid
     interval: 1m
     input_series:
@@ -113,6 +124,71 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="TotalInvalid"}', value: 1}
+  - name: InternalErrors
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_http_requests_total{namespace="n", route="/increment", code="500"}', values: _x30 1+1x30}
+    promql_expr_test:
+      - {eval_time: 30m, expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', exp_samples: []}
+      - eval_time: 33m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="InternalErrors"}', value: 1}
+  - name: "NoReplicaCounts: fires only with the last replica"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_shard_owned{namespace="n", pod="a"}', values: 1x10 0x50}
+      - {series: 'counter_shard_owned{namespace="n", pod="b"}', values: 1x30 0x30}
+    promql_expr_test:
+      - {eval_time: 30m, expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', exp_samples: []}
+      - eval_time: 34m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="NoReplicaCounts"}', value: 1}
+  - name: "TokensRefused: a token is mistyped once, and later a removed one stays in use"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_refusals_total{namespace="n", reason="unknown_token"}', values: 0x5 1x24 1+60x30}
+    promql_expr_test:
+      - {eval_time: 30m, expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', exp_samples: []}
+      - eval_time: 45m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="TokensRefused"}', value: 1}
+  - name: "TokensRefused: a client without permission tries every five minutes"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_refusals_total{namespace="n", reason="not_allowed"}', values: 0x30 1x4 2x4 3x4 4x4}
+    promql_expr_test:
+      - {eval_time: 30m, expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', exp_samples: []}
+      - eval_time: 45m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="TokensRefused"}', value: 1}
+  - name: nothing fires for requests without a token, or for tickets that are sold out
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_refusals_total{namespace="n", reason="no_token"}', values: 0+60x60}
+      - {series: 'counter_http_requests_total{namespace="n", route="/increment", code="401"}', values: 0+60x60}
+      - {series: 'counter_http_requests_total{namespace="n", route="/increment", code="412"}', values: 0+60x60}
+    promql_expr_test:
+      - {eval_time: 1h, expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', exp_samples: []}
+  - name: "IncrementsInvalid: one mistake, and later a proxy drops each required key"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_http_requests_total{namespace="n", route="/increment", code="400"}', values: 0x5 1x24 1+60x30}
+    promql_expr_test:
+      - {eval_time: 30m, expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', exp_samples: []}
+      - eval_time: 45m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="IncrementsInvalid"}', value: 1}
   - name: NothingWatched
     interval: 1m
     input_series:
@@ -347,6 +423,30 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="ValuesMayRepeat"}', value: 1}
+  - name: "ValuesMayRepeat: all replicas were gone for three hours"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_epoch{namespace="n", pod="counter-1"}', values: 1x30}
+      - {series: 'counter_epoch{namespace="n", pod="counter-2"}', values: _x210 3x30}
+    promql_expr_test:
+      - {eval_time: 3h, expr: 'count_over_time(ALERTS{alertstate="firing"}[3h])', exp_samples: []}
+      - eval_time: 215m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="ValuesMayRepeat"}', value: 1}
+  - name: AnotherDeploymentCounts
+    interval: 1m
+    input_series:
+      - *watched
+      - series: backup_offsite_problem{namespace="n", pod="b", reason="another deployment is counting"}
+        values: _x10 1x10
+    promql_expr_test:
+      - {eval_time: 9m, expr: 'count_over_time(ALERTS{alertstate="firing"}[9m])', exp_samples: []}
+      - eval_time: 12m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="AnotherDeploymentCounts"}', value: 1}
   - name: SnapshotTooOld
     interval: 1m
     input_series:

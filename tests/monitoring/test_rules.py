@@ -29,6 +29,7 @@ def rules():
 
 
 ALERTS = {rule["alert"]: rule for rule in rules() if "alert" in rule}
+CRITICAL = {name: alert for name, alert in ALERTS.items() if alert["labels"]["severity"] == "critical"}
 
 
 @needs_promtool
@@ -86,10 +87,15 @@ def test_rules_and_dashboard_use_existing_metrics():
     assert [name for name in names if re.sub("_(total|bucket|sum|count)$", "", name) not in known] == []
 
 
-def test_every_outcome_that_is_our_fault_alerts():
+def test_every_outcome_that_is_our_fault_pages():
     client_errors = {IncrementFailure.OTHER_BY, IncrementFailure.COUNTER_DELETED}
-    watched = "|".join(re.findall(r'outcome=~?"(.*?)"', " ".join(alert["expr"] for alert in ALERTS.values())))
+    watched = "|".join(re.findall(r'outcome=~?"(.*?)"', " ".join(alert["expr"] for alert in CRITICAL.values())))
     assert {failure_label(outcome) for outcome in set(IncrementFailure) - client_errors} <= set(watched.split("|"))
+
+
+def test_duplicates_and_outages_without_outcome_page():
+    assert CRITICAL.keys() >= {"ValuesMayRepeat", "AnotherDeploymentCounts"}
+    assert CRITICAL.keys() >= {"InternalErrors", "NoReplicaCounts", "NothingWatched", "WorkloadSilent"}
 
 
 def test_every_alert_has_firing_test():
