@@ -1,4 +1,4 @@
-"""Data that fill a deployment's capacity, as months of use would. Sending them as requests would take hours."""
+"""Data that fill a deployment's capacity, as densely as possible. Sending them as requests would take hours."""
 
 import itertools
 import json

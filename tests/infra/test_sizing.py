@@ -6,6 +6,9 @@ import pulumi
 import pytest
 import yaml
 
+from ha_counter.config.quantities import in_bytes
+from ha_counter.config.sizing import database_capacity
+from tests.docs.capacity_rule import bytes_per_entry
 from tests.docs.pages import ROOT
 from tests.infra.configs import dev_config
 from tests.infra.program_run import run_program
@@ -28,6 +31,17 @@ def test_defaults_and_checklist_fit_together(monkeypatch):
     larger = dict(re.findall(r"`(\w+): (\d+Gi)`", page))
     assert larger.items() >= LARGE.items()
     assert [warnings_for(settings, monkeypatch) for settings in ({}, sizes, sizes | larger)] == [[], [], []]
+
+
+def test_rates_of_checklist_follow_the_rule():
+    page = (ROOT / "docs/production.md").read_text()
+    rows = re.findall(r"(?m)^\| ([\d.]+) \| ([\d,]+) \| `(\d+)h`.* \| (default|larger) \|$", page)
+    assert rows
+    for rate, per_day, hours, sizes in rows:
+        storage, memory = LARGE.values() if sizes == "larger" else ("1Gi", "1Gi")
+        needed = float(rate) * (int(hours) + 1) * 3600 * bytes_per_entry()
+        assert 0.95 < needed / database_capacity(in_bytes(storage), memory) <= 1
+        assert 0.95 < int(per_day.replace(",", "")) / (float(rate) * 86400) <= 1
 
 
 @pytest.mark.parametrize(

@@ -39,8 +39,8 @@ _MAX_AGES = 150
 _TOMBSTONE_BYTES = 59
 _TOMBSTONE_SHARE = 0.25
 
-# The start key of each slice, followed by the end of the last slice. At etcd's capacity of two million results, each of
-# the 1024 slices has two thousand, which etcd reads in milliseconds.
+# The start key of each slice, followed by the end of the last slice. With the default capacity, each of the 1024 slices
+# has up to two thousand results, which etcd reads in milliseconds.
 _BOUNDS = [
     *(keys.RESULT_PREFIX + bytes([first, second]) for first in range(256) for second in range(0, 256, 64)),
     bytes([keys.RESULT_PREFIX[0] + 1]),

@@ -49,7 +49,7 @@ def of_room(used_share: float) -> Iterator[str]:
     if used_share > _MAX_ROOM_SHARE:
         consequence = "Requests that add more get 429" if used_share > 1 else "At 100 %, requests that add more get 429"
         yield f"Idempotency keys and counters use {100 * used_share:.0f} % of their capacity. {consequence}."
-        yield "docs/alerts.md#roomfillsup says how to find the responsible client, and how to free capacity."
+        yield "docs/alerts.md#roomfillsup says how to free capacity, or to add more."
 
 
 def of_changed_authorities() -> Iterator[str]:

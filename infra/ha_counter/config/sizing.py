@@ -1,6 +1,9 @@
 """Limits and timeouts that follow from the configured sizes, so that a full deployment can restart and be restored.
 
 docs/performance.md and dev/chaos/README.md have the measurements behind the factors. All sizes are in bytes.
+
+The factors assume full pages, as a fast client writes them, because those take the most memory and time per byte.
+Ordinary traffic fits far fewer keys into the same capacity, so users plan with the rule in docs/performance.md.
 """
 
 import math
@@ -69,10 +72,10 @@ def quota(volume: int) -> int:
 def database_capacity(volume: int, memory_limit: str) -> int:
     """Return the capacity. Above it, increments with a new idempotency key or for a new counter are rejected.
 
-    The capacity is 60% of the quota, because revisions of the totals and partly free pages need the rest. It is also at
-    most 20% of a member's memory limit. A result takes 83 bytes in the database, but 205 bytes of a member's heap
-    (measured), and if more than half of the memory is live, the garbage collector uses all CPUs. Slow clients may use a
-    quarter more (app/counter/room.py).
+    The capacity is 60% of the quota, because the reserve for slow clients (app/counter/room.py) and tombstones need the
+    rest. It is also at most 20% of a member's memory limit. In full pages, a result takes 83 bytes in the database, but
+    205 bytes of a member's heap (measured), and if more than half of the memory is live, the garbage collector uses all
+    CPUs.
     """
     return min(quota(volume) * 6 // 10, in_bytes(memory_limit) // 5)
 

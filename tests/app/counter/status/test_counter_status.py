@@ -53,7 +53,7 @@ def test_status_has_replicas_members_controller_and_backup(replica, store, reade
             *MEMBER_DID_NOT_ANSWER,
             repair_hint("sold").replace(" -- ", f" --namespace {SETTINGS.namespace} -- "),
             "Idempotency keys and counters use 90 % of their capacity. At 100 %, requests that add more get 429.",
-            "docs/alerts.md#roomfillsup says how to find the responsible client, and how to free capacity.",
+            "docs/alerts.md#roomfillsup says how to free capacity, or to add more.",
             "The copy in the bucket is 9 s old: it is full.",
         ],
         "rates": [],
