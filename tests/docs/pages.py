@@ -22,6 +22,12 @@ def blocks(page: Path, heading: str) -> list[str]:
     return re.findall(r"^```\w+\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)
 
 
+def recipe(heading: str) -> str:
+    """Return the code of a recipe in docs/numbers.md, together with the code that it builds on."""
+    [code] = blocks(ROOT / "docs/numbers.md", heading)
+    return recipe("No gaps") + code if heading == "A series for each year" else code
+
+
 def leads_somewhere(page, link):
     """Return whether the link's target file exists and has the linked heading."""
     name, _, anchor = link.partition("#")

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 import pytest
 import requests
 
-from tests.docs.pages import ROOT, blocks
+from tests.docs.pages import ROOT, blocks, recipe
 from tests.members.cluster import TIMEOUT
 from tests.members.misbehaving_proxy import FAULTS, misbehaving_proxy, redirect_to
 from tests.members.replica_process import replica_process
@@ -47,11 +47,6 @@ class Example:
     first_call: str = ""
 
 
-def recipe(heading):
-    [code] = blocks(ROOT / "docs/numbers.md", heading)
-    return code
-
-
 PYTHON_CLIENT, BASH_CLIENT = blocks(ROOT / "docs/clients.md", "A client to copy")
 URL = f"{ADDRESS}/increment/orders"
 CLIENTS = {
@@ -72,26 +67,19 @@ CLIENTS = {
 }
 
 TAKE_ORDER = """
-def take(order):
-    add_order(order)
-    number_orders()
-    return sqlite3.connect("shop.db", 60).execute("SELECT key, number FROM orders WHERE item = ?", [order]).fetchone()
-"""
-TAKE_INVOICE = """
-def take(order):
-    invoice = add_invoice(order, date(2026, 1, 1))
-    number_invoices()
-    [key] = sqlite3.connect("shop.db", 60).execute("SELECT key FROM invoices WHERE item = ?", [order]).fetchone()
-    return key, int(invoice_number(invoice).removeprefix("INV-2026-"))
+def take(order, series=%r):
+    add_order(order, series)
+    number_orders(series)
+    return execute("SELECT key, number FROM orders WHERE item = ?", order)[0]
 """
 RECIPES = {
     heading: Example(interpreter, recipe(heading), counter, take)
     for heading, interpreter, counter, take in [
-        ("No gaps", PYTHON, "orders", TAKE_ORDER),
+        ("No gaps", PYTHON, "orders", TAKE_ORDER % "orders"),
         ("Sell 500 tickets", PYTHON, "tickets", "def take(order): return order, sell(order)"),
-        ("A series for each year", PYTHON, "invoices-2026", TAKE_INVOICE),
+        ("A series for each year", PYTHON, "invoices-2026", TAKE_ORDER % "invoices-2026"),
         ("Continue an old count", PYTHON, "orders", "def take(order): return order, order_number(order)"),
-        ("JavaScript", NODE, "orders", "const take = async (order) => `shop:${order} ${await orderNumber(order)}`;"),
+        ("JavaScript", NODE, "orders", "const take = async (order) => `${order} ${await orderNumber(order)}`;"),
     ]
 }
 EXAMPLES = CLIENTS | RECIPES
@@ -233,3 +221,37 @@ def test_recipe_notices_dropped_parameter(run, proxy, own_cluster, name, paramet
 
     assert (completed.returncode, completed.stdout) == (1, "")
     assert parameter in completed.stderr.splitlines()[-1]
+
+
+@pytest.mark.parametrize("name", RECIPES)
+def test_restored_shop_gets_no_earlier_number(run, replica, tmp_path, name):
+    example, totals = RECIPES[name], []
+    for _ in range(2):
+        (tmp_path / "shop.db").unlink(missing_ok=True)  # so the second order gets the first one's ID
+        assert run(example, replica).returncode == 0
+        totals.append(requests.get(f"{replica}/fetch/{example.counter}", timeout=TIMEOUT).json()["value"])
+    assert totals[1] == totals[0] + 1
+
+
+@pytest.mark.parametrize(
+    ("name", "calls"),
+    [
+        ("Sell 500 tickets", ["sell(None)", "sell('')", "take_back(None)", "take_back('')"]),
+        ("Continue an old count", ["order_number(None)", "order_number('')"]),
+        ("JavaScript", ["await orderNumber()", "await orderNumber(null)", "await orderNumber('')"]),
+    ],
+)
+def test_missing_key_fails_with_counters_message(run, replica, name, calls):
+    for call in calls:
+        completed = run(RECIPES[name], replica, call)
+        assert (completed.returncode, "Idempotency-Key is " in completed.stderr) == (1, True), call
+
+
+@pytest.mark.parametrize("name", ["Python client", "Sell 500 tickets", "Continue an old count"])
+def test_uuid_and_its_text_are_one_key(run, replica, name):
+    example = EXAMPLES[name]
+    completed = run(example, replica, example.take, "print(*take(uuid.uuid4()))")
+
+    assert completed.returncode == 0, completed.stderr
+    key, number = completed.stdout.split()[-2:]
+    assert value_of(replica, example.counter, key) == int(number)

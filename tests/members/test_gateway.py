@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from counter.http.access import token_hash
-from tests.docs.pages import PAGES, ROOT, blocks
+from tests.docs.pages import PAGES, ROOT, blocks, recipe
 from tests.gateway import SCHEMES, running_gateway
 from tests.members.replica_process import replica_process
 
@@ -34,9 +34,9 @@ WINDOWS_POWERSHELL = 'curl() { for word; do shift; set -- "$@" ${word:+"$word"};
 
 # For each recipe, its interpreter, code to append, and a pattern for the output.
 RECIPES = {
-    "No gaps": (PYTHON, "print(*execute('SELECT number FROM orders'))", r"\d+"),
-    "Sell 500 tickets": (PYTHON, "take_back(1)", r"\d+"),
+    "No gaps": (PYTHON, "print(*execute('SELECT number FROM orders')[0])", r"\d+"),
     "A series for each year": (PYTHON, "", r"INV-2026-\d{5}"),
+    "Sell 500 tickets": (PYTHON, "take_back(key)", r"\d+"),
     "Continue an old count": (PYTHON, "", r"42\d{3}"),
     "JavaScript": (NODE, "", r"\d+"),
 }
@@ -98,8 +98,7 @@ def test_client_stops_at_the_counters_own_404(run, replica_with_clients, languag
 @pytest.mark.parametrize("heading", RECIPES)
 def test_recipe_gets_a_number(run, replica_with_clients, heading):
     interpreter, ending, output = RECIPES[heading]
-    [code] = blocks(ROOT / "docs/numbers.md", heading)
-    completed = run(replica_with_clients, interpreter, code + ending)
+    completed = run(replica_with_clients, interpreter, recipe(heading) + ending)
     assert completed.returncode == 0, completed.stderr
     assert re.fullmatch(output, completed.stdout.strip())
 

@@ -4,9 +4,9 @@ import json
 import shutil
 import sqlite3
 import subprocess
+import uuid
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
-from datetime import date
 from functools import partial
 from urllib.error import HTTPError
 from urllib.parse import urlsplit
@@ -21,15 +21,14 @@ from etcd.keys import UNKNOWN_RESULT, result_key
 from etcd.member import MemberClient
 from etcd.operations import put
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
-from tests.docs.pages import ROOT, blocks
+from tests.docs.pages import recipe
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.local_run import running
 from tests.members.proxy import Proxy
 from tests.members.replica_process import replica_process
 from tests.ports import unused_port
 
-PAGE = ROOT / "docs" / "numbers.md"
-PYTHON_RECIPES = ["No gaps", "Sell 500 tickets", "A series for each year", "Continue an old count"]
+PYTHON_RECIPES = ["No gaps", "A series for each year", "Sell 500 tickets", "Continue an old count"]
 TOKEN = "token-of-the-shop"
 
 
@@ -68,7 +67,7 @@ def test_orders_get_no_gaps_from_failures(own_cluster, replica):
             retry(shop["number_orders"])
         add_order_whose_number_is_lost(shop, proxy)
         other_replica.close()
-        shop["COUNTER"] = f"{replica}/increment/orders"
+        shop["COUNTER"] = replica
         retry(shop["number_orders"])
     assert_no_gaps(replica)
 
@@ -91,7 +90,7 @@ def test_orders_continue_after_count_is_lost(own_cluster, replica):
     own_cluster.etcdctl("del", "n/orders")
     key = add_order(shop)
     retry(shop["number_orders"])
-    assert shop["execute"]("SELECT number FROM orders WHERE key = ?", key) == (2,), "at the first try"
+    assert shop["execute"]("SELECT number FROM orders WHERE key = ?", key) == [(2,)], "at the first try"
 
 
 @pytest.mark.parametrize("result", [UNKNOWN_RESULT, b"1"], ids=["lost", "taken"])
@@ -105,7 +104,8 @@ def test_order_with_unusable_number_gets_new_key(own_cluster, replica, result):
 
 def test_overtaken_order_keeps_its_number(replica):
     shop = run_example("No gaps", replica)
-    requests.post(shop["COUNTER"], headers={"Idempotency-Key": add_order(shop)}, timeout=TIMEOUT).raise_for_status()
+    headers = {"Idempotency-Key": add_order(shop)}
+    requests.post(f"{replica}/increment/orders", headers=headers, timeout=TIMEOUT).raise_for_status()
     store_order(shop, increment(replica))
     retry(shop["number_orders"])
     assert_no_gaps(replica)
@@ -116,25 +116,20 @@ def test_order_gets_no_number_that_ignores_above(replica):
     store_order(shop, 41999)
     add_order(shop)
     answers = [json_answer({"value": 2}), json_answer({"value": 42000})]
-    with FakeHttpServer({"POST /?above=41999": answers}) as old_and_new_replica:
-        shop["COUNTER"] = f"{old_and_new_replica.url}/"
+    with FakeHttpServer({"POST /increment/orders?above=41999": answers}) as old_and_new_replica:
+        shop["COUNTER"] = old_and_new_replica.url
         shop["number_orders"]()
     assert stored_numbers() == [1, 41999, 42000]
 
 
 @pytest.mark.parametrize("status", [404, 409])
-@pytest.mark.parametrize(
-    ("heading", "table", "path"),
-    [("No gaps", "orders", "orders"), ("A series for each year", "invoices", "invoices-2026")],
-    ids=["orders", "invoices"],
-)
-def test_key_is_kept_after_error_of_proxy(heading, table, path, status, monkeypatch):
+def test_key_is_kept_after_error_of_proxy(status, monkeypatch):
     monkeypatch.setattr("uuid.uuid4", iter(["first key", "second key"]).__next__)
-    answers = {f"POST /increment/{path}?above=0": [Answer(b"<h1>Error</h1>", status), json_answer({"value": 1})]}
+    answers = {"POST /increment/orders?above=0": [Answer(b"<h1>Error</h1>", status), json_answer({"value": 1})]}
     with FakeHttpServer(answers) as proxy, pytest.raises(HTTPError, match=str(status)):
-        run_example(heading, proxy.url)
+        run_example("No gaps", proxy.url)
     with closing(sqlite3.connect("shop.db")) as database:
-        assert database.execute(f"SELECT key, number FROM {table}").fetchall() == [("first key", None)]
+        assert database.execute("SELECT key, number FROM orders").fetchall() == [("first key", None)]
 
 
 def test_error_of_proxy_is_not_sold_out():
@@ -151,43 +146,87 @@ def test_tickets_are_sold_up_to_the_limit(replica):
         assert sorted(ticket for ticket in tickets if ticket) == list(range(2, 501))  # the page's order has number 1
 
         for _ in range(2):
-            retry(shop["take_back"], 1)
+            retry(shop["take_back"], shop["key"])
         with lost_reply(proxy), pytest.raises(ConnectionError):
-            shop["count"]("tickets?limit=501", "late")
+            shop["call"]("POST", "increment/tickets?limit=501", "late")
         assert [retry(shop["sell"], order) for order in ("later", "late")] == [None, 501]
 
 
 def test_returned_ticket_is_not_held_again(replica):
     shop = run_example("Sell 500 tickets", replica)  # the example sells ticket 1
     shop["TICKETS"] = 2
-
-    def buy():
-        return retry(shop["sell"], shop["new_attempt"]())
-
-    assert buy() == 2
-    retry(shop["take_back"], 2)  # not ticket 1, whose idempotency key the replica may remember from the test above
-    assert [buy(), buy()] == [3, None]
+    key = uuid.uuid4()
+    assert retry(shop["sell"], key) == 2
+    retry(shop["take_back"], key)
+    assert [retry(shop["sell"], uuid.uuid4()) for _ in range(2)] == [3, None]
 
 
 def test_each_year_has_its_own_series_without_gaps(replica):
     with closing(Proxy(Endpoint("127.0.0.1", urlsplit(replica).port))) as proxy:
         shop = run_example("A series for each year", f"http://127.0.0.1:{proxy.endpoint.port}")  # stores invoice 1
-        numbers = []
         for year in (2026, 2026, 2027, 2027, 2026, 2027):
-            invoice = shop["add_invoice"]("coffee", date(year, 1, 1))
+            shop["add_order"]("coffee", f"invoices-{year}")
             with lost_reply(proxy), pytest.raises(ConnectionError):
-                shop["number_invoices"]()
-            retry(shop["number_invoices"])
-            numbers.append(shop["invoice_number"](invoice).removeprefix("INV-"))
-    assert numbers == ["2026-00002", "2026-00003", "2027-00001", "2027-00002", "2026-00004", "2027-00003"]
+                shop["number_all_series"]()
+            retry(shop["number_orders"], f"invoices-{year}")
+    assert numbers_of(shop, "coffee") == [2, 3, 1, 2, 4, 3]
 
 
 def test_each_year_continues_after_count_is_lost(own_cluster, replica):
     shop = run_example("A series for each year", replica)
     own_cluster.etcdctl("del", "--prefix", "n/")
-    invoices = [shop["add_invoice"]("coffee", date(year, 1, 1)) for year in (2027, 2026)]
-    retry(shop["number_invoices"])
-    assert [*map(shop["invoice_number"], invoices)] == ["INV-2027-00001", "INV-2026-00002"]
+    for series in ("invoices-2027", "invoices-2026"):
+        shop["add_order"]("coffee", series)
+        retry(shop["number_orders"], series)
+    assert numbers_of(shop, "coffee") == [1, 2]
+
+
+def test_any_text_gets_its_own_counter(replica):
+    shop = run_example("No gaps", replica)
+    names = ["Müller", "Acme Ltd", "acme ltd", "store#2", "store#3", "store~23~2", "store%232", "東京"]
+    names += ["orders/", "orders?by=5&", "a/../orders", "orders\n", ".", ".."]
+    for series in names:
+        shop["add_order"]("coffee", series)
+        retry(shop["number_orders"], series)
+    assert numbers_of(shop, "coffee") == [1] * len(names)
+
+
+@pytest.mark.parametrize(
+    ("refused", "message"),
+    [("credits-2026", "may not increment"), ("invoices-" + "a" * 100, "must be 1 to 100"), ("", "must be 1 to 100")],
+    ids=["no permission", "too long", "empty"],
+)
+def test_refused_series_holds_up_only_itself(counter_with_clients, monkeypatch, caplog, refused, message):
+    monkeypatch.setenv("COUNTER_TOKEN", TOKEN)
+    shop = run_example("No gaps", counter_with_clients)
+    for series in (refused, f"invoices-later-{uuid.uuid4()}"):
+        shop["add_order"]("coffee", series)
+
+    def is_other_series_numbered():
+        retry(shop["number_all_series"])
+        return numbers_of(shop, "coffee") == [None, 1]
+
+    wait_until(is_other_series_numbered, "the other series has its number")
+    assert any(repr(refused) in line and message in line for line in caplog.messages)
+    with pytest.raises(HTTPError, match=message):
+        shop["number_orders"](refused)
+
+
+def test_numbering_scans_no_numbered_orders(replica):
+    shop = run_example("No gaps", replica)
+    execute, plan = shop["execute"], []
+
+    def explain_and_execute(statement, *values):
+        plan.extend(step for *_, step in execute(f"EXPLAIN QUERY PLAN {statement}", *values))
+        return execute(statement, *values)
+
+    add_order(shop)
+    shop["execute"] = explain_and_execute
+    retry(shop["number_all_series"])
+    conditions = {step.rpartition(" (")[2] for step in plan if "SUBQUERY" not in step}
+    # Only `max` searches by the series alone, and it reads one index entry.
+    assert {each for each in conditions if "number=?" not in each} == {"key=?)", "series=?)"}
+    assert all("COVERING INDEX" in step for step in plan if step.endswith("(series=?)"))
 
 
 @pytest.mark.parametrize("last", [41999, 5_000_000_000])
@@ -218,8 +257,8 @@ def test_old_count_reports_previously_counted_key(replica):
 @pytest.mark.parametrize(
     ("headings", "printed"),
     [
-        ([*PYTHON_RECIPES, "JavaScript"], ["1", "INV-2026-00001", "42000", "42001"]),
-        (["JavaScript", *PYTHON_RECIPES], ["1", "1", "INV-2026-00001", "42000"]),
+        ([*PYTHON_RECIPES, "JavaScript"], ["INV-2026-00001", "1", "42000", "42001"]),
+        (["JavaScript", *PYTHON_RECIPES], ["1", "INV-2026-00001", "1", "42000"]),
     ],
     ids=["in order", "JavaScript first"],
 )
@@ -227,7 +266,7 @@ def test_recipes_work_one_after_the_other(own_cluster, capfd, headings, printed)
     with replica_process(own_cluster) as url:  # a new replica remembers no idempotency keys from other tests
         for heading in headings:
             if heading == "JavaScript":
-                subprocess.run(["node", "--input-type=module", "-"], input=examples(heading, url)[0], text=True)
+                subprocess.run(["node", "--input-type=module", "-"], input=example(heading, url), text=True)
             else:
                 run_example(heading, url)
     lines = capfd.readouterr().out.splitlines()
@@ -251,7 +290,7 @@ def test_text_has_all_digits_of_large_numbers(own_cluster, replica):
 @pytest.mark.skipif(shutil.which("node") is None, reason="install Node.js, or run `make promtool` as root")
 def test_javascript_gets_all_digits_of_large_numbers(own_cluster, replica):
     own_cluster.etcdctl("put", "n/orders", str(2**53))
-    [script] = examples("JavaScript", replica)
+    script = example("JavaScript", replica)
     done = subprocess.run(["node", "--input-type=module", "-"], input=script, capture_output=True, text=True)
     assert (done.stdout, done.stderr) == (f"{2**53 + 1}\n", "")
 
@@ -259,7 +298,7 @@ def test_javascript_gets_all_digits_of_large_numbers(own_cluster, replica):
 @pytest.mark.parametrize("heading", PYTHON_RECIPES)
 def test_python_recipe_sends_token(counter_with_clients, heading, monkeypatch):
     monkeypatch.delenv("COUNTER_TOKEN", raising=False)
-    with pytest.raises(HTTPError, match="401"):
+    with pytest.raises(HTTPError, match=r"401.*needs the header"):
         run_example(heading, counter_with_clients)
     monkeypatch.setenv("COUNTER_TOKEN", TOKEN)
     run_example(heading, counter_with_clients)
@@ -268,21 +307,20 @@ def test_python_recipe_sends_token(counter_with_clients, heading, monkeypatch):
 @pytest.mark.skipif(shutil.which("node") is None, reason="install Node.js, or run `make promtool` as root")
 def test_javascript_sends_token(counter_with_clients, monkeypatch):
     monkeypatch.setenv("COUNTER_TOKEN", TOKEN)
-    [script] = examples("JavaScript", counter_with_clients)
+    script = example("JavaScript", counter_with_clients)
     done = subprocess.run(["node", "--input-type=module", "-"], input=script, capture_output=True, text=True)
     assert (done.stdout.strip().isdigit(), done.stderr) == (True, "")
 
 
-def examples(heading, url):
-    """Return the examples under one of the page's headings, with the URL of a replica."""
-    return [block.replace("127.0.0.1:30180", urlsplit(url).netloc) for block in blocks(PAGE, heading)]
+def example(heading, url):
+    """Return the example under one of the page's headings, with the URL of a replica."""
+    return recipe(heading).replace("127.0.0.1:30180", urlsplit(url).netloc)
 
 
 def run_example(heading, url):
     """Run the Python example under one of the page's headings, and return the names that it defines."""
-    [code] = examples(heading, url)
     names = {}
-    retry(exec, code, names)
+    retry(exec, example(heading, url), names)
     return names
 
 
@@ -321,13 +359,18 @@ def lost_reply(proxy):
 def add_order(shop):
     """Add an order without a number, and return its key."""
     shop["add_order"]("milk")
-    [key] = shop["execute"]("SELECT key FROM orders WHERE number IS NULL")
+    [[key]] = shop["execute"]("SELECT key FROM orders WHERE number IS NULL")
     return key
 
 
 def store_order(shop, number):
     """Store an order that has got its number elsewhere."""
-    shop["execute"]("INSERT INTO orders (item, key, number) VALUES ('jam', 'elsewhere', ?)", number)
+    shop["execute"]("INSERT INTO orders (item, series, key, number) VALUES ('jam', 'orders', 'elsewhere', ?)", number)
+
+
+def numbers_of(shop, item):
+    """Return the numbers of the orders for this item, oldest order first."""
+    return [number for [number] in shop["execute"]("SELECT number FROM orders WHERE item = ? ORDER BY id", item)]
 
 
 def stored_numbers():
