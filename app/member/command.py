@@ -12,6 +12,7 @@ A healthy member logs these warnings, all of which are harmless:
 - Unreachable peers and failed health checks, but only while a member starts or stops.
 """
 
+import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -121,6 +122,11 @@ def flags(name: str, data_dir: Path, urls: Mapping[str, str], peer_urls: Mapping
         # etcd defragments its database when it starts, if that frees at least 64 MB.
         "--bootstrap-defrag-threshold-megabytes=64",
     ]
+
+
+def environment_without_log_settings() -> dict[str, str]:
+    """Return the environment for an etcd whose log we read. A platform may inject variables such as ETCD_LOG_LEVEL."""
+    return {name: value for name, value in os.environ.items() if not (name.startswith("ETCD_") and "_LOG" in name)}
 
 
 def restore(database: Path, data_dir: Path, first_member: FirstMember, revision_bump: int) -> list[str]:

@@ -11,6 +11,8 @@ import subprocess
 import sys
 from collections.abc import Sequence
 
+from member.command import environment_without_log_settings
+
 # etcd logs the first message when it has synced the leader's Raft snapshot. The leader of a new cluster sends its Raft
 # log instead, and the second message then says that the member has applied it.
 _HAS_DATA_MESSAGES = (b'"restoring mvcc store"', b'"published local member to cluster through raft"')
@@ -18,7 +20,7 @@ _HAS_DATA_MESSAGES = (b'"restoring mvcc store"', b'"published local member to cl
 
 def receive_data(command: Sequence[str]) -> None:
     """Run etcd until it has the leader's data. Raises CalledProcessError if etcd exits before that, and OSError."""
-    with subprocess.Popen(command, stderr=subprocess.PIPE) as etcd:
+    with subprocess.Popen(command, stderr=subprocess.PIPE, env=environment_without_log_settings()) as etcd:
         assert etcd.stderr is not None
         try:
             for line in etcd.stderr:

@@ -169,7 +169,7 @@ def run_standalone(
     If the data dir is empty, etcd creates a new cluster. `identity` is this process's TLS identity, or None without
     TLS. etcd gets `memory_share` of this process's GOMEMLIMIT. Raises DataOperationError if etcd does not start.
     """
-    environment = dict(os.environ)
+    environment = command.environment_without_log_settings()
     if environment.get("GOMEMLIMIT", "").isdigit():
         environment["GOMEMLIMIT"] = str(int(int(environment["GOMEMLIMIT"]) * memory_share))
         environment["GOGC"] = "400"  # within that limit, collect garbage less often, so that etcd starts sooner

@@ -29,6 +29,13 @@ def test_port_is_reserved_until_etcd_listens(programs_on_path, tmp_path, monkeyp
         assert etcd.read("n/") == b""
 
 
+def test_etcd_starts_despite_injected_log_level(programs_on_path, tmp_path, monkeypatch):
+    """etcd refuses to start if it gets both a flag and its environment variable."""
+    monkeypatch.setenv("ETCD_LOG_LEVEL", "warn")
+    with run_standalone(tmp_path / "data", FIRST_MEMBER, None) as etcd:
+        assert etcd.read("n/") == b""
+
+
 @pytest.mark.parametrize("alarm", ["NOSPACE", "CORRUPT"])
 def test_journal_is_replayed_despite_alarm(programs_on_path, tmp_path, alarm):
     with run_standalone(tmp_path / "before", FIRST_MEMBER, None) as etcd:

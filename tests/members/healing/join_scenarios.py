@@ -49,6 +49,11 @@ def joins(deployment, _rng):
             print(f"killed at {step!r}: the member votes after {wait_until_healthy(deployment):.1f} s")
             assert _INDEXED_BESIDE_LOOP not in log.read()
             assert_equal_data()
+
+        kubernetes.extra_environment["ETCD_LOG_LEVEL"] = "warn"
+        lose_volumes(deployment, member)
+        _read_until(log, "restarting etcd to index them")
+        wait_until_healthy(deployment)
     assert count(1).value == total + 1
 
 
