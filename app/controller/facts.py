@@ -94,6 +94,7 @@ class Rollout:
     terminating: frozenset[int] = frozenset()  # their pods are being deleted
     on_lost_nodes: frozenset[int] = frozenset()  # Kubernetes gets no answer from their nodes
     starting: frozenset[int] = frozenset()  # their pods are scheduled, but wait for an image or a volume
+    unready: frozenset[int] = frozenset()  # their pods run, and their nodes report that they are not ready
 
 
 @dataclass(frozen=True)
@@ -110,6 +111,7 @@ class KubernetesFacts:
     # The reason and time of the last etcd failure, by member.
     last_failures: Mapping[int, tuple[str, str]] = field(default_factory=dict)
     is_scaled_to_zero: bool = False  # whether the StatefulSet exists, but has no replicas
+    start_seconds: int = 0  # how long etcd may need to index a full database
 
 
 @dataclass(frozen=True)
@@ -120,6 +122,7 @@ class Facts:
     backup: BackupFacts | None = None  # None if the backup service does not answer, or was not queried
     # Members that answered recently but don't now, and may be restarting.
     recently_answered: frozenset[int] = frozenset()
+    indexing: frozenset[int] = frozenset()  # unready members that are still within their time to start
     asking_to_stop: frozenset[int] = frozenset()  # the members whose pods are being deleted, and that still serve
     expired: frozenset[int] = frozenset()  # members that new connections can't reach because a certificate has expired
     has_tls: bool = False
@@ -160,7 +163,8 @@ class Facts:
     @property
     def expected_back(self) -> frozenset[int]:
         """The members that will probably answer soon, if they don't answer now."""
-        return self.recently_answered | (self.kubernetes.rollout.starting - self.kubernetes.rollout.terminating)
+        rollout = self.kubernetes.rollout
+        return self.recently_answered | ((rollout.starting | self.indexing) - rollout.terminating)
 
     @property
     def voter_count(self) -> int:

@@ -31,6 +31,9 @@ _FAILED_STARTS_LIMIT = 4
 # The pod label that holds the StatefulSet revision from which the pod was created.
 _REVISION_LABEL = "controller-revision-hash"
 
+# The StatefulSet's annotation with `member_start_seconds` of infra/ha_counter/config/sizing.py.
+_START_SECONDS_ANNOTATION = "ha-counter/start-seconds"
+
 # Exit codes of this value or higher mean that a signal killed the process.
 _FIRST_SIGNAL_EXIT_CODE = 128
 
@@ -97,6 +100,7 @@ class KubernetesApi:
         stateful_set = self._call(self._apps.read_namespaced_stateful_set, _WORKLOAD)
         is_deleted = stateful_set is None or stateful_set.metadata.deletion_timestamp is not None
         replicas = 0 if is_deleted else stateful_set.spec.replicas
+        annotations = {} if is_deleted else stateful_set.metadata.annotations or {}
         members = range(min(MAX_MEMBERS, max(size, members_wanted, replicas)))
         pods = dict(self._read_existing(self._core.read_namespaced_pod, _pod_name, members))
         claims = self._read_existing(self._core.read_namespaced_persistent_volume_claim, _claim_name, members)
@@ -124,6 +128,7 @@ class KubernetesApi:
             },
             rollout=_parse_rollout(stateful_set, pods) if stateful_set is not None else Rollout(),
             is_scaled_to_zero=not is_deleted and replicas == 0,
+            start_seconds=int(annotations.get(_START_SECONDS_ANNOTATION, 0)),
         )
 
     def act(self, action: KubernetesAction) -> None:
@@ -216,6 +221,11 @@ def _parse_rollout(stateful_set: Any, pods: Mapping[int, Any]) -> Rollout:  # no
             member
             for member, met in conditions.items()
             if "PodScheduled" in met and pods[member].status.phase == "Pending"
+        ),
+        unready=frozenset(
+            member
+            for member, met in conditions.items()
+            if "ContainersReady" not in met and pods[member].status.phase == "Running"
         ),
     )
 

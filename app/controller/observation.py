@@ -1,6 +1,6 @@
 """The observation before each decision: it collects facts from Kubernetes, the members and the backup service."""
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from controller.facts import (
@@ -55,12 +55,15 @@ class Observer:
             | _running_members(cluster_ids, record, quorum, kubernetes)
         )
         backup = self._backup_facts(record, quorum)
+        self._last_answers |= dict.fromkeys(members, self._clock())
+        start_timeout = MEMBER_TIMEOUT + 2 * kubernetes.start_seconds  # an epoch's first member starts etcd twice
         return Facts(
             members=dict(sorted(members.items())),
             kubernetes=kubernetes,
             quorum=quorum,
             backup=backup,
-            recently_answered=self._recently_answered(members.keys()),
+            recently_answered=self._answered_within(MEMBER_TIMEOUT).difference(members),
+            indexing=(self._answered_within(start_timeout) & kubernetes.rollout.unready).difference(members),
             asking_to_stop=frozenset(
                 member for member, uid in stopping_pods.items() if kubernetes.pod_uids.get(member) == uid
             ),
@@ -82,12 +85,9 @@ class Observer:
             self._last_bucket = replace(backup.bucket, problem="", is_readable=False, is_awaited=False)
         return backup
 
-    def _recently_answered(self, answering: Collection[int]) -> frozenset[int]:
-        """Record which members answer now, and return the other members that answered within MEMBER_TIMEOUT."""
+    def _answered_within(self, seconds: float) -> frozenset[int]:
         now = self._clock()
-        self._last_answers |= dict.fromkeys(answering, now)
-        recent = frozenset(member for member, time in self._last_answers.items() if now - time < MEMBER_TIMEOUT)
-        return recent.difference(answering)
+        return frozenset(member for member, time in self._last_answers.items() if now - time < seconds)
 
 
 def _members_without_volume(record: Record, kubernetes: KubernetesFacts) -> dict[int, MemberFacts]:

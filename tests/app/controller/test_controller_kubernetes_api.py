@@ -14,6 +14,7 @@ from controller.decision import DeleteClaim, DeletePod, Scale
 from controller.facts import Claim, Rollout
 from controller.kubernetes_api import KubernetesApi, UnavailableError
 from controller.record import Record, encode_record, parse_record
+from ha_counter.config.sizing import START_SECONDS_ANNOTATION
 from tests.api_server import eks_server
 from tests.app.fake_http_server import json_answer
 
@@ -32,8 +33,8 @@ METHODS = {
 }
 
 
-def stateful_set(generation=1, deleted=None):
-    metadata = Object(resource_version="7", generation=generation, deletion_timestamp=deleted)
+def stateful_set(generation=1, deleted=None, annotations=None):
+    metadata = Object(resource_version="7", generation=generation, deletion_timestamp=deleted, annotations=annotations)
     return Object(
         spec=Object(replicas=3), metadata=metadata, status=Object(observed_generation=1, update_revision="new")
     )
@@ -221,6 +222,7 @@ def test_rollout_shows_outdated_and_lost_pods(api, server):
         outdated=frozenset({0, 1}),
         terminating=frozenset({2}),
         on_lost_nodes=frozenset({1}),
+        unready=frozenset({2}),
     )
     assert api.observe(3).rollout == expected
     server.objects["etcd"] = stateful_set(generation=2)
@@ -234,6 +236,11 @@ def test_pending_pod_with_a_node_is_starting(api, server):
         "etcd-2": pod("c", phase="Pending"),
     }
     assert api.observe(3).rollout.starting == {1}
+
+
+def test_time_to_start_comes_from_annotation(api, server):
+    server.objects["etcd"] = stateful_set(annotations={START_SECONDS_ANNOTATION: "269"})
+    assert api.observe(3).start_seconds == 269
 
 
 def test_deleted_stateful_set_wants_no_pods(api, server):

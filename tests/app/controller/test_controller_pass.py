@@ -7,7 +7,7 @@ import pytest
 
 from controller.controller import Controller
 from controller.decision import Add, DeletePod
-from controller.facts import BackupFacts, Claim, KubernetesFacts, ListedMember, QuorumFacts
+from controller.facts import BackupFacts, Claim, KubernetesFacts, ListedMember, QuorumFacts, Rollout
 from controller.kubernetes_api import UnavailableError
 from controller.members import MemberAnswers
 from controller.metrics import Metrics
@@ -201,3 +201,19 @@ def test_controller_idles_only_while_all_is_well(cluster):
     unhealthy = replace(QUORUM.listed_members[2], is_healthy=False)
     cluster.quorum = replace(QUORUM, listed_members=(*QUORUM.listed_members[:2], unhealthy))
     assert count_idle_waits(3) == 1
+
+
+@pytest.mark.parametrize(
+    ("pod_state", "seconds", "is_advised"),
+    [("unready", 400, False), ("unready", 700, True), ("on_lost_nodes", 61, True)],
+)
+def test_starting_member_gets_time_before_replacement_advice(cluster, pod_state, seconds, is_advised):
+    cluster.kubernetes = replace(KUBERNETES, start_seconds=269, rollout=Rollout(**{pod_state: frozenset({2})}))
+    cluster.cluster_ids, clock = {0: 7, 1: 7}, Mock(return_value=0)
+    cluster.quorum = replace(
+        QUORUM, listed_members=(*QUORUM.listed_members[:2], ListedMember(102, 2, is_healthy=False))
+    )
+    controller = Controller("me", cluster, cluster, lambda _: None, WaitingMembers(), Metrics(), clock)
+    clock.return_value = seconds
+    controller.reconcile_once()
+    assert ("replace-member 2" in controller.status["says"]) == is_advised
