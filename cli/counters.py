@@ -5,6 +5,7 @@ import math
 from collections.abc import Sequence
 from functools import partial
 from itertools import groupby
+from typing import Any
 
 from cli.deployed.losses import describe_with_prefix, format_name, format_total
 from cli.deployed.totals import Totals, etcdctl, key_of, read_range, read_stored, totals_in
@@ -21,6 +22,9 @@ _BATCH_SIZE = 5000
 # A deleted counter takes twice its space until etcd compacts its history, so deletions pause above this share of
 # etcd's quota. The capacity and its reserve take up to 75 %, and the expiry of idempotency keys may need 15 % more.
 _MAX_QUOTA_SHARE = 0.8
+
+# Waiting frees nothing if live data take that much. So deletions may always use this share of what was free before.
+_USABLE_FREE_SHARE = 0.25
 
 # Seconds to wait for free space. etcd compacts a deletion five to ten minutes later.
 _COMPACTION_TIMEOUT = 900.0
@@ -79,23 +83,34 @@ def delete_with_prefix(deployment: Deployment, prefix: str, yes: bool) -> None:
         "If one is incremented again, it restarts at 1, and returns duplicate values.",
         yes,
     )
-    deleted = 0
+    deleted, used_before = 0, _quota_share(_member_status(deployment))
+    max_share = max(_MAX_QUOTA_SHARE, used_before + _USABLE_FREE_SHARE * (1 - used_before))
     with Steps([deleting]).shown() as steps, steps.step(deleting) as report:
         for first in range(0, len(names), _BATCH_SIZE):
             progress = f"{deleted:,} of {len(names):,}"
-            if not _has_space(deployment):
+            if not _may_delete_more(deployment, max_share):
                 report(f"{progress}, waiting up to ten minutes for etcd to free their space")
-                description = f"free space in etcd's database. {progress} counters are deleted. Try again later"
-                wait_for(description, partial(_has_space, deployment), _COMPACTION_TIMEOUT)
+                description = f"free space in etcd's database. {progress} counters are deleted. Run the command again"
+                wait_for(description, partial(_may_delete_more, deployment, max_share), _COMPACTION_TIMEOUT)
             report(progress)
             deleted += _delete_batch(deployment, names[first : first + _BATCH_SIZE])
     print(f"deleted the counters with the prefix {prefix!r} in {deployment.location}: {deleted:,} in all")
 
 
-def _has_space(deployment: Deployment) -> bool:
-    """Return whether etcd's quota allows more deletions. Before version 3.6, etcd does not report its quota."""
-    statuses = (each["Status"] for each in etcdctl(deployment.kube, deployment.namespace, "endpoint", "status"))
-    return all(status["dbSizeInUse"] < _MAX_QUOTA_SHARE * status.get("dbSizeQuota", math.inf) for status in statuses)
+def _may_delete_more(deployment: Deployment, max_share: float) -> bool:
+    """Return whether deletions may continue. Once the database is full, counting has stopped, and waits for them."""
+    status = _member_status(deployment)
+    is_full = _quota_share(status) >= 1 or any("NOSPACE" in error for error in status.get("errors", []))
+    return is_full or _quota_share(status) < max_share
+
+
+def _member_status(deployment: Deployment) -> dict[str, Any]:
+    return dict(etcdctl(deployment.kube, deployment.namespace, "endpoint", "status")[0]["Status"])
+
+
+def _quota_share(status: dict[str, Any]) -> float:
+    """Return the share of etcd's quota that is in use. Before version 3.6, etcd does not report its quota."""
+    return float(status["dbSizeInUse"] / status.get("dbSizeQuota", math.inf))
 
 
 def _delete_batch(deployment: Deployment, sorted_names: Sequence[str]) -> int:

@@ -1,6 +1,7 @@
 """Reads and deletions of more counters than etcd handles at once."""
 
 import itertools
+from contextlib import suppress
 from dataclasses import replace
 from unittest.mock import Mock
 
@@ -14,6 +15,7 @@ from counter.protocol import queries
 from counter.protocol.inbox import IncrementFailure
 from counter.protocol.queries import page_query
 from etcd import keys
+from etcd.errors import EtcdUnavailableError
 from etcd.member import MemberClient
 from etcd.operations import delete, put
 from ha_counter.errors import CommandError
@@ -110,14 +112,16 @@ def test_counters_created_during_the_prompt_stay(etcd, monkeypatch):
     assert [*totals.read_stored(deployment.kube, "").by_name] == new_names
 
 
-@pytest.mark.parametrize("quota", [16 << 20, pytest.param(256 << 20, marks=pytest.mark.long)])
-def test_deletion_stays_within_the_quota(start_cluster, monkeypatch, quota):
-    """The counters fill the capacity, and have the longest names. etcd compacts only when the command waits for it."""
+@pytest.mark.parametrize(
+    ("quota", "share"), [(16 << 20, 0.6), (24 << 20, 0.81), pytest.param(256 << 20, 0.6, marks=pytest.mark.long)]
+)
+def test_deletion_stays_within_the_quota(start_cluster, monkeypatch, quota, share):
+    """The counters have the longest names. etcd compacts only when the command waits for it."""
     cluster = start_cluster(f"--quota-backend-bytes={quota}", "--max-txn-ops=1000")
     deployment, waits = deployment_with(cluster.etcdctl, monkeypatch), []
     with MemberClient(*cluster.endpoints, timeout=TIMEOUT) as etcd:
         names = (f"tickets-{number:092}" for number in itertools.count())
-        while etcd.status().sizes.in_use < 0.6 * quota:
+        while etcd.status().sizes.in_use < share * quota:
             etcd.transact(TxnRequest(success=[put(keys.total_key(next(names)), b"7") for _ in range(200)]))
 
         def compact_and_wait(*arguments):
@@ -131,3 +135,18 @@ def test_deletion_stays_within_the_quota(start_cluster, monkeypatch, quota):
         assert etcd.status().sizes.file < quota
     assert waits
     assert [*totals.read_stored(deployment.kube, "").by_name] == ["orders"]
+
+
+def test_deletion_does_not_wait_during_nospace_alarm(start_cluster, monkeypatch):
+    cluster = start_cluster(f"--quota-backend-bytes={2 << 20}")
+    deployment = deployment_with(cluster.etcdctl, monkeypatch)
+    with MemberClient(*cluster.endpoints, timeout=TIMEOUT) as etcd:
+        names = (f"tickets-{number:092}" for number in itertools.count())
+        while not etcd.status().no_space:
+            with suppress(EtcdUnavailableError):
+                etcd.transact(TxnRequest(success=[put(keys.total_key(next(names)), b"7") for _ in range(100)]))
+    monkeypatch.setattr(counters, "_COMPACTION_TIMEOUT", 0)
+
+    delete_with_prefix(deployment, "tickets-", yes=True)
+
+    assert totals.read_stored(deployment.kube, "").by_name == {}
