@@ -29,12 +29,15 @@ def blocking_reason(deployment: Deployment, member: int) -> str:
     if cluster_record.member_count(kube, namespace) < 3:
         return "there are no other members to keep the count meanwhile. Set etcdMembers to 3 first"
     status = cluster_record.controller_status(deployment)
-    if status["row"] != Rule.ALL_WELL:
+    if not _reports_healthy_members(status):
         return f"all members must be healthy, but the controller says: {status['says']}"
     # Check the pods too, because the controller also reports that all is well during an update or while a member stops.
     members, pods = kube.get(stateful_set(namespace)), kube.list("v1", "Pod", namespace, selector_of(Workload.ETCD))
     if not (members and rollouts.is_rolled_out(members)) or any("deletionTimestamp" in pod["metadata"] for pod in pods):
-        return "all members must be ready, but one is starting, stopping or waiting for an update. Try again later"
+        return (
+            "all members must be ready, but one is starting, stopping or waiting for an update. If that lasts, "
+            f"`{deployment.command('status')}` says why"
+        )
     if claim := kube.get(_claim_of(deployment, member)):
         growth = quotas.storage_to_grow([claim], volumes.Volumes([claim], members).wanted_size)
         if problem := next(quotas.problems(kube, namespace, growth), ""):
@@ -70,15 +73,20 @@ def replace_volume(deployment: Deployment, member: int) -> None:
     with Steps([title]).shown() as steps, steps.step(title):
         wait_for(f"{title}. For the cause, run `{deployment.command('status')}`", is_new_pod_scheduled)
     cluster_record.wait_until_healthy(
-        deployment, condition=lambda: is_ready(kube.get(pod) or {}) and is_all_well(deployment)
+        deployment, condition=lambda: is_ready(kube.get(pod) or {}) and are_all_healthy(deployment)
     )
 
 
-def is_all_well(deployment: Deployment) -> bool:
-    """Return whether the controller has nothing left to do, so that the next member can follow at once."""
+def are_all_healthy(deployment: Deployment) -> bool:
+    """Return whether the controller has no member left to repair, so that the next member can follow at once."""
     with suppress(CommandError):
-        return bool(cluster_record.controller_status(deployment)["row"] == Rule.ALL_WELL)
+        return _reports_healthy_members(cluster_record.controller_status(deployment))
     return False
+
+
+def _reports_healthy_members(status: Object) -> bool:
+    """Return whether all is well, except perhaps for a full database, whose remedy is larger volumes."""
+    return bool(status["row"] == Rule.ALL_WELL or status.get("lacks_only_space"))
 
 
 def pod_of(deployment: Deployment, member: int) -> Object:

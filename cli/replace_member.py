@@ -38,7 +38,7 @@ def _replace_healthy(deployment: Deployment, member: int, yes: bool) -> None:
     else:
         # The operator's Role in docs/command.md allows this command, but only through the controller.
         request = _request_replacement(deployment, member)
-        cluster_record.wait_until_healthy(deployment, request, lambda: healthy_member.is_all_well(deployment))
+        cluster_record.wait_until_healthy(deployment, request, lambda: healthy_member.are_all_healthy(deployment))
 
 
 def _replace_lost(deployment: Deployment, member: int, yes: bool) -> None:

@@ -40,8 +40,8 @@ class Controller:
     """One controller. Its decisions depend on the record, on what it observes, and on what `Observer` remembers.
 
     Attributes:
-        status: The last decision: `row` (its rule), `says` (its message) and `urgent` (whether the message needs an
-            operator's attention).
+        status: The last decision: `row` (its rule), `says` (its message), `urgent` (whether the message needs an
+            operator's attention) and `lacks_only_space`.
     """
 
     def __init__(
@@ -89,7 +89,9 @@ class Controller:
                 return
             if not self._kubernetes.write_record(decision.record, config_map, writer):
                 return  # another controller or a person has written the record meanwhile
-        self._set_status(decision.rule, decision.message, is_urgent=decision.is_urgent)
+        self._set_status(
+            decision.rule, decision.message, is_urgent=decision.is_urgent, lacks_only_space=decision.lacks_only_space
+        )
         self._metrics.update(decision, facts)
         orders = decision.orders
         if self._change_membership(decision, facts):
@@ -119,8 +121,8 @@ class Controller:
                     "Kubernetes action %s failed and will be retried: %s", action, error
                 )  # the next pass retries the action
 
-    def _set_status(self, row: str, message: str, *, is_urgent: bool) -> None:
+    def _set_status(self, row: str, message: str, *, is_urgent: bool, lacks_only_space: bool = False) -> None:
         message = add_flags(message, {"--namespace": self._kubernetes.namespace})
         if message != self.status["says"]:
             _log.log(logging.WARNING if is_urgent else logging.INFO, "%s", message)
-        self.status |= {"row": row, "says": message, "urgent": is_urgent}
+        self.status |= {"row": row, "says": message, "urgent": is_urgent, "lacks_only_space": lacks_only_space}

@@ -91,6 +91,7 @@ class Decision:
     actions: tuple[KubernetesAction, ...] = ()
     allowed_to_stop: frozenset[int] = frozenset()  # a subset of the members that have asked to stop
     is_urgent: bool = False  # whether the message needs an operator's attention
+    lacks_only_space: bool = False  # whether all would be well without the alarm NOSPACE
 
     @property
     def has_effects(self) -> bool:

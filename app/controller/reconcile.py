@@ -23,6 +23,12 @@ from controller.facts import PREVIOUS_ETCD, Facts, KubernetesFacts, ListedMember
 from controller.record import DONE, Record
 from member.messages import Join, Order, SetAside, Start
 
+_NO_SPACE = (
+    "etcd's database is full (alarm NOSPACE), so nothing can be counted. The controller compacts and defragments it. "
+    "If that is not enough, raise etcdStorage, or delete keys that don't belong to the counter, a few thousand at a "
+    "time: `kubectl exec etcd-0 -- etcdctl del --prefix ...`"
+)
+
 
 def reconcile(record: Record, facts: Facts, quorum: QuorumFacts) -> Decision:
     """Return the next step for each member."""
@@ -60,19 +66,20 @@ def reconcile(record: Record, facts: Facts, quorum: QuorumFacts) -> Decision:
     ):
         changes = (Downgrade(),)
     record = _updated_record(record, facts.kubernetes, quorum)
-    problems = "; ".join(_problems(record, facts, quorum))
+    problems = [*_problems(record, facts, quorum)]
     is_healthy = not (is_changing or problems)
     message = (
         "all is well" if is_healthy else f"adding or removing members until there are {facts.kubernetes.members_wanted}"
     )
     return Decision(
         Rule.ALL_WELL if is_healthy else Rule.REPLACE_MEMBERS,
-        problems or message,
+        "; ".join(problems) or message,
         record,
         orders,
         changes,
         actions,
         is_urgent=bool(quorum.corrupt or quorum.no_space),
+        lacks_only_space=problems == [_NO_SPACE] and not (is_changing or facts.expired),
     )
 
 
@@ -167,11 +174,7 @@ def _scaling_actions(kubernetes: KubernetesFacts, listed_numbers: Set[int]) -> t
 def _problems(record: Record, facts: Facts, quorum: QuorumFacts) -> Iterator[str]:
     """Yield a sentence for each problem."""
     if quorum.no_space:
-        yield (
-            "etcd's database is full (alarm NOSPACE), so nothing can be counted. The controller compacts and "
-            "defragments it. If that is not enough, delete keys that don't belong to the counter, a few thousand at a "
-            "time: `kubectl exec etcd-0 -- etcdctl del --prefix ...`"
-        )
+        yield _NO_SPACE
     if quorum.corrupt == {0}:
         yield (
             "the members' data differs (alarm CORRUPT), and there is no majority to identify the corrupt member. "

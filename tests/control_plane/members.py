@@ -37,6 +37,7 @@ class Members:
         stopped: The pods whose members have stopped, in this order.
         quorums_lost: The names of the members that stopped although that cost etcd its quorum.
         leader: The number of the member that is the leader whenever it is serving.
+        no_space: The IDs of the members that have raised the alarm NOSPACE.
         listed: etcd's member list, by member number.
     """
 
@@ -48,6 +49,7 @@ class Members:
         self.stopped: list[Pod] = []
         self.quorums_lost: list[str] = []
         self.leader = 0
+        self.no_space: frozenset[int] = frozenset()
         self._stack = stack
         self._ids = itertools.count(100)
         self.listed = {number: ListedMember(next(self._ids), number) for number in map(number_of, stack.pods("etcd"))}
@@ -87,7 +89,8 @@ class Members:
         expired = frozenset(number_of(pod) for pod in self._working_pods() if self.has_expired(pod))
         running = set(self._running_etcd().values()) - expired
         listed_members = tuple(replace(each, is_healthy=number in running) for number, each in self.listed.items())
-        quorum = QuorumFacts(1, _CLUSTER, listed_members) if set(self.serving().values()) - expired else None
+        has_quorum = bool(set(self.serving().values()) - expired)
+        quorum = QuorumFacts(1, _CLUSTER, listed_members, no_space=self.no_space) if has_quorum else None
         leader_id = next((each.id for each in listed_members if each.member == self.leader), 0)
         statuses = {each.member: Status(each.id, _CLUSTER, leader_id, 1) for each in listed_members if each.is_healthy}
         return MemberAnswers(dict.fromkeys(running, _CLUSTER), statuses, quorum, expired)

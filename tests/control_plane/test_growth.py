@@ -135,6 +135,18 @@ def test_printed_commands_finish_growth_without_expansion(stack, members, warnin
     assert members.quorums_lost == []
 
 
+def test_member_is_replaced_during_nospace_alarm(stack, members, monkeypatch):
+    monkeypatch.setattr("cli.deployed.cluster_record.controller_status", lambda *_: members.controller.status)
+    monkeypatch.setattr("controller.maintenance.Maintenance.run", lambda *_: None)
+    stack.up(etcdStorage="4Gi")
+    members.no_space = frozenset({100})
+    wait_for("the alarm", lambda: "NOSPACE" in members.controller.status["says"])
+
+    replace_member.replace(stack.target().deployment, 1, yes=True)
+
+    assert ([*sizes(stack).values()], members.quorums_lost) == ([1, 4, 1], [])
+
+
 def test_capacity_waits_for_slow_storage_driver(expansion, stack, monkeypatch):
     monkeypatch.setattr(volume_growth, "TIMEOUT", 5)
     stack.kubelets.disks.is_resizing = False

@@ -217,3 +217,14 @@ def test_starting_member_gets_time_before_replacement_advice(cluster, pod_state,
     clock.return_value = seconds
     controller.reconcile_once()
     assert ("replace-member 2" in controller.status["says"]) == is_advised
+
+
+@pytest.mark.parametrize(
+    ("changes", "expected"),
+    [({}, True), ({"corrupt": frozenset({0})}, False), ({"listed_members": QUORUM.listed_members[:2]}, False)],
+)
+def test_nospace_alarm_hides_no_other_problem(cluster, changes, expected):
+    cluster.quorum = replace(QUORUM, no_space=frozenset({100}), **changes)
+    controller, _ = make_controller(cluster)
+    controller.reconcile_once()
+    assert controller.status["lacks_only_space"] is expected

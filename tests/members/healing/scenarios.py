@@ -314,10 +314,7 @@ def full_volumes(deployment, rng):
 
 def full_database(deployment, rng):
     """Another program's etcd keys fill the database. When they are deleted, counting resumes automatically."""
-    deployment.kubernetes.extra_environment["QUOTA"] = str(48 << 20)
-    for member in range(3):
-        deployment.kubernetes.delete_pod(member)
-        wait_until_healthy(deployment)
+    _set_quota(deployment, 48 << 20)
     member_ids = [member_id_of(member) for member in range(3)]
     with counting() as clients, MemberClient(ENDPOINTS[0]) as etcd:
         wait_until(lambda: not _has_room(etcd), "there is no room")
@@ -332,6 +329,27 @@ def full_database(deployment, rng):
         print(f"foreign keys were deleted: counts after {time.monotonic() - started_at:.1f} s")
         wait_until(lambda: deployment.controller_message() == "all is well", "all is well")
     assert [member_id_of(member) for member in range(3)] == member_ids
+
+
+def full_database_grows(deployment, _rng):
+    """During the alarm NOSPACE, all members get new volumes, and then a larger quota. Counting resumes."""
+    total = count(5).value
+    _set_quota(deployment, 48 << 20)
+    with MemberClient(ENDPOINTS[0]) as etcd:
+        wait_until(lambda: not _has_room(etcd), "there is no room")
+    for member in range(3):
+        wait_until(lambda: "NOSPACE" in deployment.controller_message(), "the controller reports the alarm")
+        lose_volumes(deployment, member)
+        wait_until_healthy(deployment)
+    _set_quota(deployment, 96 << 20)
+    assert count(1).value == total + 1
+
+
+def _set_quota(deployment, quota):
+    deployment.kubernetes.extra_environment["QUOTA"] = str(quota)
+    for member in range(3):
+        deployment.kubernetes.delete_pod(member)
+        wait_until_healthy(deployment)
 
 
 def _has_room(etcd):
@@ -487,6 +505,7 @@ SCENARIOS = {
         changed_total,
         full_volumes,
         full_database,
+        full_database_grows,
         changed_etcd_version,
         joins,
         joins_with_previous_etcd,
