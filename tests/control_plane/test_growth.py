@@ -62,12 +62,12 @@ def first_claim(stack):
     return stack.kube.get(named("PersistentVolumeClaim", stack.namespace, "data-etcd-0"))
 
 
-def report_expansion(stack, state):
+def report_expansion(stack, state, **fields):
     """Report the state of the members' expansion, as the sidecar external-resizer does."""
     for claim in volumes.read(stack.kube, stack.namespace, "etcd").claims:
         requests = claim["spec"]["resources"]["requests"]
         status = json.dumps(
-            {"status": {"allocatedResources": requests, "allocatedResourceStatuses": {"storage": state}}}
+            {"status": {"allocatedResources": requests, "allocatedResourceStatuses": {"storage": state}, **fields}}
         )
         stack.kubectl("patch", "pvc", claim["metadata"]["name"], "--subresource=status", "--patch", status)
 
@@ -214,6 +214,16 @@ def test_size_that_the_driver_refuses_is_corrected(expansion, stack, monkeypatch
     monkeypatch.setattr(volume_growth, "resize", resize_and_start_driver)
     stack.apply(etcdStorage="4Gi")
     assert (limits(stack), [*sizes(stack).values()], steps_left(stack)) == (LARGE, [4, 4, 4], [])
+
+
+def test_replacement_is_offered_if_attached_volumes_cannot_grow(expansion, stack, monkeypatch):
+    monkeypatch.setattr(volume_growth, "TIMEOUT", 0)
+    stack.kubelets.disks.is_resizing = False
+    stack.apply(etcdStorage="4Gi")
+    error = {"type": "ControllerResizeError", "status": "True", "message": "the volume is attached"}
+    report_expansion(stack, "ControllerResizeInProgress", conditions=[error])
+
+    assert re.findall(r"ha-counter replace-member (\d)", steps_left(stack)[0]) == ["0", "1", "2"]
 
 
 def test_volumes_grow_once_expansion_is_allowed(stack, request):

@@ -58,7 +58,8 @@ def _next_step(volumes: Volumes, workload: Workload, flags: str, own_flags: str)
     if failing := [*filter(is_expansion_failing, volumes.growing)]:
         return (
             f"The storage driver fails to expand {_names(failing)} to {size}, and `{describe_command(failing)}` says "
-            f"why. If the size is too large, lower {key}, and run `pulumi up`"
+            f"why. If the size is too large, lower {key} to a size above the old one, and run `pulumi up`. If the "
+            f"driver expands only detached volumes, replace them. {steps_to_replace(failing)}"
         )
     if small := volumes.smaller_than(size):
         return (

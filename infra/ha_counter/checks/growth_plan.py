@@ -52,7 +52,7 @@ def make(cluster: Cluster, settings: Settings) -> list[Resize]:
         except RefusedError as error:
             # Try instead of reading the StorageClass, which an account with one namespace lacks permission for.
             if "must support resize" not in str(error):
-                problems.append(str(error))
+                problems.append(f"{error}. Have this change allowed, or set the previous size again")
     _require_none(problems)
     return plan
 
@@ -87,7 +87,7 @@ def _shrink_problems(live: Volumes, workload: str, size: str) -> Iterator[str]:
     elif in_bytes(size) <= (held := max(map(actual_bytes, live.growing), default=0)):
         yield (
             f"{subject}: it must be more than {format_bytes(held)!r}, because Kubernetes can lower a volume's "
-            "expansion, but not cancel it"
+            "expansion, but not cancel it. If the expansion fails, `ha-counter status` says how to replace the volumes"
         )
 
 
@@ -104,7 +104,8 @@ def _quota_problems(
         needed[namespace] += _ephemeral_storage_to_grow(cluster, namespace, in_bytes(size))
     for each, more in needed.items():
         if more:
-            yield from quotas.problems(cluster, each, more)
+            for problem in quotas.problems(cluster, each, more):
+                yield f"{problem}. Raise the quota, or choose a smaller size"
 
 
 def _ephemeral_storage_to_grow(cluster: Cluster, namespace: str, volume_size: int) -> Counter[str]:

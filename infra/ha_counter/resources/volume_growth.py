@@ -87,7 +87,10 @@ def _require_first_sizes(first_values: Mapping[str, str], settings: Settings, er
     """
     for workload, size in growth_plan.configured_sizes(settings).items():
         if in_bytes(size) != in_bytes(first_values[key := volumes.size_key_of(workload)]):
-            raise pulumi.RunError(f"{key} has been changed, but the volumes' sizes can't be read: {error}") from None
+            raise pulumi.RunError(
+                f"{key} has been changed, but the volumes' sizes can't be read: {error}. Try again when this account "
+                "can read the cluster's PersistentVolumeClaims and StatefulSets"
+            ) from None
 
 
 def _summarize(plan: Sequence[Resize]) -> dict[str, str]:
