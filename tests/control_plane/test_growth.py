@@ -284,6 +284,13 @@ def test_next_up_finishes_interrupted_growth(expansion, stack, changes):
     assert (limits(stack), [*sizes(stack).values()], uids(stack, "etcd")) == (LARGE, [4, 4, 4], pods)
 
 
+def test_growth_fits_quota_of_one_stateful_set(expansion, stack):
+    stack.kubectl("create", "quota", "one", "--hard=count/statefulsets.apps=1")
+    wait_for("the quota applies", lambda: stack.kubectl("get", "quota/one", "--output=jsonpath={.status.used}"))
+    stack.apply(etcdStorage="4Gi")
+    assert (limits(stack), steps_left(stack)) == (LARGE, [])
+
+
 @pytest.mark.long
 def test_stateful_set_stays_if_new_one_is_denied(stack):
     stack.kubectl("create", "quota", "none", "--hard=count/statefulsets.apps=0")

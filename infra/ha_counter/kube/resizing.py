@@ -1,5 +1,6 @@
 """Changes the size of a volume claim, or of the claims that a StatefulSet creates."""
 
+import re
 import time
 from http import HTTPStatus
 
@@ -11,6 +12,9 @@ _FIELD_MANAGER = "pulumi-kubernetes"
 # Seconds to wait until Kubernetes has released a deleted StatefulSet's pods, and the polling interval.
 _DELETION_TIMEOUT = 300.0
 _POLL_INTERVAL = 0.5
+
+# The error from a quota that is used up exactly. It admits the new StatefulSet once the old one is deleted.
+_QUOTA_USED_UP = re.compile(r"used: (count/statefulsets\.apps=\w+), limited: \1\b")
 
 
 def resize(cluster: Cluster, live: Object, size: str, *, dry_run: bool = False) -> None:
@@ -29,7 +33,14 @@ def _recreate(cluster: Cluster, stateful_set: Object, size: str) -> None:
     deadline = time.monotonic() + _DELETION_TIMEOUT
     while cluster.get(deleted) is not None and time.monotonic() < deadline:
         time.sleep(_POLL_INTERVAL)
-    cluster.request("POST", _creation_path(path), subject, _with_size(deleted, size))
+    while True:
+        try:
+            cluster.request("POST", _creation_path(path), subject, _with_size(deleted, size))
+            break
+        except RefusedError as error:  # Kubernetes updates a quota's usage some time after a deletion
+            if not _QUOTA_USED_UP.search(str(error)) or time.monotonic() > deadline:
+                raise
+            time.sleep(_POLL_INTERVAL)
     cluster.patch(deleted, {"metadata": {"managedFields": deleted["metadata"]["managedFields"]}}, _FIELD_MANAGER)
 
 
@@ -41,8 +52,8 @@ def _try_to_recreate(cluster: Cluster, stateful_set: Object, size: str) -> None:
     try:
         cluster.request("POST", f"{_creation_path(path)}&dryRun=All", subject, _with_size(stateful_set, size))
     except RefusedError as error:
-        # The old StatefulSet still exists. The API server reports that only after all other checks have passed.
-        if error.status != HTTPStatus.CONFLICT:
+        # The old StatefulSet still exists. The API server checks quotas and the name only after everything else.
+        if error.status != HTTPStatus.CONFLICT and not _QUOTA_USED_UP.search(str(error)):
             raise
 
 
