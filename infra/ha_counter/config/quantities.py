@@ -1,23 +1,14 @@
 """Kubernetes quantities for CPU, memory and storage."""
 
 import math
-import re
 from decimal import Decimal
-
-_UNITS = {
-    "": Decimal(1),
-    "m": Decimal(1) / 1000,
-    **{unit: Decimal(1000) ** power for power, unit in enumerate("kMGTPE", start=1)},
-    **{f"{unit}i": Decimal(1024) ** power for power, unit in enumerate("KMGTPE", start=1)},
-}
 
 
 def parse_quantity(quantity: str) -> Decimal:
     """Read a Kubernetes quantity: "500m" is 0.5, "1Ki" is 1024. Raises ValueError if it is invalid."""
-    match = re.fullmatch(r"([0-9]+(?:\.[0-9]+)?)([A-Za-z]*)", quantity)
-    if match is None or match[2] not in _UNITS:
-        raise ValueError(f"{quantity!r} is not a quantity")
-    return Decimal(match[1]) * _UNITS[match[2]]
+    from kubernetes.utils import quantity as kubernetes_quantity  # imported lazily, because it takes a second
+
+    return Decimal(kubernetes_quantity.parse_quantity(quantity))
 
 
 def in_bytes(quantity: str) -> int:

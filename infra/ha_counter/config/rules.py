@@ -53,10 +53,9 @@ def parsed_by(parse: Callable[[str], object], allowed: str) -> Rule:
 
 def quantity(unit: str, minimum: str) -> Rule:
     def accepts(text: str) -> bool:
-        try:
-            return parse_quantity(text) >= parse_quantity(minimum)
-        except ValueError:
-            return False
+        # The parser also accepts what the API server rejects, such as "1K", "1_000" and "Infinity".
+        is_well_formed = re.fullmatch(r"[0-9]+(\.[0-9]+)?([mkMGTPE]|[KMGTPE]i)?", text) is not None
+        return is_well_formed and parse_quantity(text) >= parse_quantity(minimum)
 
     return Rule(f"a number of {unit} like {minimum!r}, or more", accepts)
 
