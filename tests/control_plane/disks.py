@@ -8,6 +8,7 @@ from kubernetes.client.exceptions import ApiException
 
 from ha_counter.checks.prerequisites import DEFAULT_CLASS
 from ha_counter.config.node_filter import HOSTNAME, ZONE
+from ha_counter.config.quantities import in_bytes
 from tests.control_plane.nodes import Nodes
 
 _DRIVER = "disks.example.com"
@@ -22,11 +23,13 @@ class Disks:
     Attributes:
         newest: The name of the newest disk of each claim, by the claim's name.
         is_resizing: Whether the driver expands the disks whose claims request more.
+        min_size: The size to which the driver rounds up smaller requests.
     """
 
     def __init__(self, api: client.ApiClient, nodes: Nodes) -> None:
         self.newest: dict[str, str] = {}
         self.is_resizing = True
+        self.min_size = "0"
         self._core, self._storage, self._nodes = client.CoreV1Api(api), client.StorageV1Api(api), nodes
         if not self._storage.list_storage_class().items:
             metadata = {"name": "disks", "annotations": {DEFAULT_CLASS: "true"}}
@@ -63,7 +66,7 @@ class Disks:
         domain = {"key": ZONE if zone else HOSTNAME, "operator": "In", "values": [zone or node]}
         spec = {
             "csi": {"driver": _DRIVER, "volumeHandle": name},
-            "capacity": claim.spec.resources.requests,
+            "capacity": {"storage": max(claim.spec.resources.requests["storage"], self.min_size, key=in_bytes)},
             "accessModes": claim.spec.access_modes,
             "storageClassName": claim.spec.storage_class_name,
             "claimRef": {"namespace": claim.metadata.namespace, "name": claim.metadata.name, "uid": claim.metadata.uid},
@@ -75,7 +78,8 @@ class Disks:
 def expand_disks(core: client.CoreV1Api, namespace: str) -> None:
     """Give each disk of a namespace the size that its claim requests."""
     for claim in core.list_namespaced_persistent_volume_claim(namespace).items:
-        if claim.status.capacity not in (None, claim.spec.resources.requests):
-            size = {"capacity": claim.spec.resources.requests}
+        held, requested = claim.status.capacity, claim.spec.resources.requests
+        if held and in_bytes(held["storage"]) < in_bytes(requested["storage"]):
+            size = {"capacity": requested}
             core.patch_persistent_volume(claim.spec.volume_name, {"spec": size})
             core.patch_namespaced_persistent_volume_claim_status(claim.metadata.name, namespace, {"status": size})

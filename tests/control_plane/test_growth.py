@@ -36,6 +36,12 @@ def expansion(new_stack):
     new_stack.kubectl(*change, '{"allowVolumeExpansion": false}')
 
 
+@pytest.fixture
+def rounding(new_stack):
+    """Let the storage driver round all volumes up to 10Gi."""
+    new_stack.kubelets.disks.min_size = "10Gi"
+
+
 def sizes(stack, workload="etcd"):
     """Return the GiB that a workload's volumes hold, by the UIDs of their claims."""
     claims = volumes.read(stack.kube, stack.namespace, workload).claims
@@ -180,6 +186,21 @@ def test_growth_begins_only_if_quotas_allow_all_of_it(expansion, stack, members)
     set_quota(stack, requests_storage="13Gi", requests_ephemeral_storage="4800Mi", limits_ephemeral_storage="18688Mi")
     stack.up(etcdStorage="4Gi")
     assert (limits(stack), steps_left(stack), len(stack.pods("etcd-backup"))) == (LARGE, [], 1)
+
+
+def test_quota_must_allow_replacing_rounded_volumes(rounding, stack):
+    set_quota(stack, requests_ephemeral_storage="100e9", limits_ephemeral_storage="100e9")
+    with pytest.raises(CommandError, match=r"requests\.storage is 4Gi, but must be at least 25Gi"):
+        stack.apply(etcdStorage="8Gi")
+    stack.apply(etcdStorage="1Gi")
+    assert (limits(stack), steps_left(stack)) == (SMALL, [])
+
+
+def test_etcd_quota_never_drops_on_rounded_volumes(rounding, stack):
+    stack.apply(etcdStorage="4Gi")
+    with pytest.raises(CommandError, match="etcdStorage is '1Gi': it must be '4Gi' or more"):
+        stack.apply(etcdStorage="1Gi")
+    assert limits(stack) == LARGE
 
 
 def test_template_of_refused_growth_is_repaired(stack, members, monkeypatch):

@@ -80,8 +80,9 @@ def _shrink_problems(live: Volumes, workload: str, size: str) -> Iterator[str]:
     if not live.bound or in_bytes(size) >= in_bytes(live.wanted_size):
         return
     subject = f"{volumes.size_key_of(workload)} is {size!r}"
-    # Some drivers provide more than a claim requests. The capacity follows the smallest volume.
-    smallest = min(min(actual_bytes(claim), requested_bytes(claim)) for claim in live.bound)
+    # Some drivers provide more than a claim requests. That surplus counts only once etcd's quota has grown into it.
+    in_use = sizing.volume_for(live.etcd_quota)
+    smallest = min(min(actual_bytes(claim), max(requested_bytes(claim), in_use)) for claim in live.bound)
     if in_bytes(size) < smallest:
         yield f"{subject}: it must be {format_bytes(smallest)!r} or more, because volumes can't shrink"
     elif in_bytes(size) <= (held := max(map(actual_bytes, live.growing), default=0)):
@@ -97,8 +98,10 @@ def _quota_problems(
     """Yield a problem for each quota that the finished growth would exceed, be it by expansion or by new volumes."""
     needed = {volumes.namespace_of(workload, namespace): Counter[str]() for workload in sizes}
     for workload, size in sizes.items():
-        small = live[workload].smaller_than(size)
-        needed[volumes.namespace_of(workload, namespace)] += quotas.storage_to_grow(small, size)
+        # A volume that was rounded up need not grow. But if its claim is lost, the next one requests the new size.
+        is_raised = in_bytes(size) > in_bytes(live[workload].wanted_size)
+        claims = live[workload].claims if is_raised else live[workload].smaller_than(size)
+        needed[volumes.namespace_of(workload, namespace)] += quotas.storage_to_grow(claims, size)
     members, size = live[Workload.ETCD], sizes[Workload.ETCD]
     if members.smaller_than(size) or members.has_smaller_quota(size):
         needed[namespace] += _ephemeral_storage_to_grow(cluster, namespace, in_bytes(size))

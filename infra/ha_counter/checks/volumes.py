@@ -41,11 +41,16 @@ class Volumes:
         """Return the claims that neither request nor hold this size."""
         return [claim for claim in self.claims if max(requested_bytes(claim), actual_bytes(claim)) < in_bytes(size)]
 
-    def has_smaller_quota(self, size: str) -> bool:
-        """Return whether the members run with a smaller etcd quota than volumes of this size allow."""
+    @property
+    def etcd_quota(self) -> int:
+        """The etcd quota that the members run with, or 0 if there is none."""
         containers = self.stateful_set["spec"]["template"]["spec"]["containers"] if self.stateful_set else []
         variables = (variable for container in containers for variable in container.get("env", []))
-        return any(each["name"] == "QUOTA" and int(each["value"]) < sizing.quota(in_bytes(size)) for each in variables)
+        return next((int(each["value"]) for each in variables if each["name"] == "QUOTA"), 0)
+
+    def has_smaller_quota(self, size: str) -> bool:
+        """Return whether the members run with a smaller etcd quota than volumes of this size allow."""
+        return 0 < self.etcd_quota < sizing.quota(in_bytes(size))
 
 
 def read(cluster: Cluster, namespace: str, workload: str) -> Volumes:

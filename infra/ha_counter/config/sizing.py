@@ -69,6 +69,11 @@ def quota(volume: int) -> int:
     return min(volume // 4, _MAX_QUOTA)
 
 
+def volume_for(etcd_quota: int) -> int:
+    """Return the size of the smallest volume that has this quota."""
+    return 4 * etcd_quota
+
+
 def database_capacity(volume: int, memory_limit: str) -> int:
     """Return the capacity. Above it, increments with a new idempotency key or for a new counter are rejected.
 
