@@ -11,9 +11,9 @@ import pytest
 import yaml
 
 from cli.status import print_status
-from ha_counter.checks import inspection, watcher
+from ha_counter.checks import inspection, rollouts, watcher
 from ha_counter.errors import CommandError
-from ha_counter.kube.objects import namespace_object
+from ha_counter.kube.objects import PART_OF_SELECTOR, namespace_object
 from ops.engine import rollout
 from tests.control_plane.stack import image
 from tests.infra.configs import FIRST, dev_config
@@ -112,11 +112,28 @@ def test_warning_names_stuck_pod_while_up_waits(stack, warnings, monkeypatch, ca
     assert warning.startswith("counter-deployment is not ready yet. counter-deployment-")
 
 
+def test_quota_is_not_reported_while_pod_stops(stack):
+    def problems():
+        return " ".join(rollouts.problems(stack.kube, stack.namespace, PART_OF_SELECTOR))
+
+    may_stop = threading.Event()
+    stack.kubelets.pre_stop_hook = lambda _: may_stop.wait()
+    _with_quota(stack)
+    stack.kubectl("delete", "pod", stack.pods("counter")[0].name, "--wait=false", "--grace-period=600")
+    wait_for("a refused pod", lambda: "exceeded quota" in stack.kubectl("get", "events"))
+    wait_for("a missing replica", lambda: rollouts.unfinished(stack.kube, stack.namespace, PART_OF_SELECTOR))
+    while_stopping = problems()
+    may_stop.set()
+
+    assert "exceeded quota" not in while_stopping
+    wait_for("the report", lambda: "exceeded quota" in problems())
+
+
 def test_up_waits_for_replicas_that_are_stopping(stack, monkeypatch):
     """The old replicas keep terminating until the program has seen one of them after the rollout."""
-    is_seen, remaining_grace = threading.Event(), watcher._remaining_grace
+    is_seen, remaining_grace = threading.Event(), rollouts.remaining_grace
     stack.kubelets.pre_stop_hook = lambda _: is_seen.wait()
-    monkeypatch.setattr(watcher, "_remaining_grace", lambda pod: is_seen.set() or remaining_grace(pod))
+    monkeypatch.setattr(rollouts, "remaining_grace", lambda pod: is_seen.set() or remaining_grace(pod))
 
     stack.up(clients=CLIENTS)
 

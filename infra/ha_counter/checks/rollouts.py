@@ -5,6 +5,7 @@ Functions that query the cluster raise CommandError.
 
 import re
 from collections.abc import Iterator
+from datetime import UTC, datetime
 
 from ha_counter.kube.cluster import Cluster, Object, describe, is_ready
 
@@ -86,12 +87,30 @@ def reasons(cluster: Cluster, live: Object) -> Iterator[str]:
     for item in [*creators, *pods, *claims]:
         if (event := last.get(item["metadata"]["uid"])) and not _is_resolved(event, item):
             message = event["message"]
+            if "exceeded quota" in message and _has_stopping_pod(cluster, live):
+                continue  # that pod is about to free its share of the quota
             advice = f" ({_NFS_ADVICE})" if _NO_NFS_CLIENT.search(message) else ""
             yield f"{item['metadata']['name']}: {' '.join(message.split())}{advice}"
     for pod in pods:
         yield from _last_failures(pod)
     for name in [pod["metadata"]["name"] for pod in pods if _is_stuck_on_old_revision(live, pod)]:
         yield f"{name}: Kubernetes does not update it; run `kubectl delete pod {name} --namespace {namespace}`"
+
+
+def _has_stopping_pod(cluster: Cluster, live: Object) -> bool:
+    """Return whether one of a workload's pods is terminating, and is still within its grace period."""
+    pods = cluster.list("v1", "Pod", live["metadata"]["namespace"], _selector(live))
+    return any("deletionTimestamp" in pod["metadata"] and remaining_grace(pod) > 0 for pod in pods)
+
+
+def remaining_grace(pod: Object) -> float:
+    """Return the seconds until a terminating pod is killed.
+
+    The result is capped at the grace period, because this machine's clock may be behind the cluster's.
+    """
+    metadata = pod["metadata"]
+    remaining = datetime.fromisoformat(metadata["deletionTimestamp"]) - datetime.now(UTC)
+    return min(remaining.total_seconds(), float(metadata["deletionGracePeriodSeconds"]))
 
 
 def _is_resolved(event: Object, subject: Object) -> bool:

@@ -8,7 +8,6 @@ import re
 import time
 from collections.abc import Iterator
 from contextlib import suppress
-from datetime import UTC, datetime
 from functools import cached_property
 
 import pulumi
@@ -112,7 +111,7 @@ class _Watcher:
 
         Returns a warning for each replica that is still there after its grace period.
         """
-        deadline = time.monotonic() + max(map(_remaining_grace, self._stopping_replicas()), default=0)
+        deadline = time.monotonic() + max(map(rollouts.remaining_grace, self._stopping_replicas()), default=0)
         while (stopping := self._stopping_replicas()) and time.monotonic() < deadline:
             time.sleep(_QUICK_INTERVAL)
         return [
@@ -177,13 +176,3 @@ class _Watcher:
         """Add `--context` to the commands in a pod's message. Pods know only their namespace."""
         flags = command_flags(self._cluster.context.name, self._namespace)
         return message.replace(command_flags("", self._namespace), flags)
-
-
-def _remaining_grace(pod: Object) -> float:
-    """Return the seconds until a terminating pod is killed.
-
-    The result is capped at the grace period, because this machine's clock may be behind the cluster's.
-    """
-    metadata = pod["metadata"]
-    remaining = datetime.fromisoformat(metadata["deletionTimestamp"]) - datetime.now(UTC)
-    return min(remaining.total_seconds(), float(metadata["deletionGracePeriodSeconds"]))
