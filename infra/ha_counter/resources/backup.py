@@ -58,7 +58,7 @@ class Backup(pulumi.ComponentResource):
         )
         self.service = core.Service(
             Workload.BACKUP,
-            metadata=shared.metadata(_LABELS, Workload.BACKUP),
+            metadata=shared.metadata(_LABELS, Workload.BACKUP, SKIP_AWAIT),
             spec=core.ServiceSpecArgs(selector=Workload.BACKUP.own_pods, ports=service_ports(**_PORTS)),
             opts=pulumi.ResourceOptions(parent=self, depends_on=[deployment]),
         )

@@ -15,7 +15,7 @@ from ha_counter.resources.backup import Backup
 from ha_counter.resources.endpoints import Endpoints
 from ha_counter.resources.pods import env_from_pod, http_probe, pod_template, tcp_probe
 from ha_counter.resources.shared import SharedArgs, labels
-from ha_counter.resources.workloads import AWAIT_ROLLOUT, SINGLE_POD_UPDATE, rollout_timeouts, service_ports
+from ha_counter.resources.workloads import AWAIT_ROLLOUT, SINGLE_POD_UPDATE, SKIP_AWAIT, rollout_timeouts, service_ports
 
 _NAME = Workload.CONTROLLER
 _LABELS = labels(_NAME, "controller")
@@ -79,7 +79,7 @@ class Controller(pulumi.ComponentResource):
         )
         self.service = core.Service(
             _NAME,
-            metadata=metadata,
+            metadata=shared.metadata(_LABELS, _NAME, SKIP_AWAIT),
             spec=core.ServiceSpecArgs(selector=_NAME.own_pods, ports=service_ports(**_PORTS)),
             opts=pulumi.ResourceOptions(parent=self, depends_on=[deployment]),
         )

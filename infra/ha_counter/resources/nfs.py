@@ -17,7 +17,7 @@ from ha_counter.resources.namespaces import make_namespace
 from ha_counter.resources.pods import pod_template
 from ha_counter.resources.released_volume import rebinding_hooks
 from ha_counter.resources.shared import SharedArgs, labels, unprotected
-from ha_counter.resources.workloads import AWAIT_ROLLOUT, rollout_timeouts, service_ports, volume_claim
+from ha_counter.resources.workloads import AWAIT_ROLLOUT, SKIP_AWAIT, rollout_timeouts, service_ports, volume_claim
 
 _LABELS = labels(Workload.NFS, "storage")
 _PORT = PORTS[Workload.NFS]["nfs"]
@@ -89,7 +89,7 @@ class NfsServer(pulumi.ComponentResource):
         # in reverse order: the clients first, then the Service, then the server.
         service = core.Service(
             "nfs-service",
-            metadata=own_shared.metadata(_LABELS, "nfs-service"),
+            metadata=own_shared.metadata(_LABELS, "nfs-service", SKIP_AWAIT),
             spec=core.ServiceSpecArgs(selector=Workload.NFS.own_pods, ports=service_ports(nfs=_PORT)),
             opts=pulumi.ResourceOptions(parent=self, depends_on=[server]),
         )

@@ -12,8 +12,8 @@ from ha_counter.config.sizing import STARTS_PER_COPY, STARTS_PER_RESTORE
 from ha_counter.names import Workload
 from ha_counter.resources.shared import SharedArgs
 
-# Annotations for a Service or claim that is created before its pods. Without them, Pulumi would wait for a pod and time
-# out after ten minutes, but building the images may take longer.
+# Annotations for a Service or claim. Without them, Pulumi would wait for a pod and time out after ten minutes, but
+# building the images may take longer. Even if a Service's pods are ready, Pulumi would wait for ten seconds.
 SKIP_AWAIT = {"pulumi.com/skipAwait": "true"}
 
 # A JSONPath condition: the status describes the workload's current generation, and all pods are updated and ready. The
