@@ -97,13 +97,16 @@ def set_quota(stack, **changes):
     )
 
 
-def test_volumes_grow_in_place(expansion, stack, members, warnings):
+def test_volumes_grow_in_place(expansion, stack, members, warnings, capsys):
     claims, snapshot_claims, server = sizes(stack), sizes(stack, "nfs"), uids(stack, "nfs")
 
     stack.up(etcdStorage="4Gi", snapshotStorage="9Gi")
 
     assert (sizes(stack), sizes(stack, "nfs")) == (dict.fromkeys(claims, 4), dict.fromkeys(snapshot_claims, 9))
     assert (limits(stack), uids(stack, "nfs"), members.quorums_lost, warnings) == (LARGE, server, [], [])
+    assert "volume-sizes: changed" in capsys.readouterr().out
+    stack.preview()
+    assert "volume-sizes" not in capsys.readouterr().out
     with pytest.raises(CommandError, match="etcdStorage is '2Gi': it must be '4Gi' or more"):
         stack.up(etcdStorage="2Gi", counterReplicas="1")
     assert len(stack.pods("counter")) == 3

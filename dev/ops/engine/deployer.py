@@ -137,6 +137,8 @@ class Deployer(ResourceHandler):
     def _update_stash(self, resource: Resource) -> Json:
         """Save a Stash's first and last value. Before the last value changes, the program's hooks are called."""
         inputs, before = resource.inputs, self.previous_stash.get(resource.name)
+        if before is not None and "input" in resource.options.ignoreChanges:
+            inputs = {"input": before["input"]}
         if before is None or before["input"] != inputs["input"]:
             hooks = resource.options.hooks
             for hook in hooks.before_create if before is None else hooks.before_update:

@@ -52,9 +52,17 @@ def grow_volumes(
         if address and resizes:
             await asyncio.to_thread(_carry_out, resizes, *address)
 
+    async def keep_last_plan(args: pulumi.ResourceTransformArgs) -> pulumi.ResourceTransformResult | None:
+        """Leave the Stash unchanged if there is nothing to do, so that a preview after a growth shows no drift."""
+        if await plan.future() != []:
+            return None
+        args.opts.ignore_changes = ["input"]
+        return pulumi.ResourceTransformResult(args.props, args.opts)
+
     hook = pulumi.ResourceHook("volume-growth", grow)
     hooks = pulumi.ResourceHookBinding(before_create=[hook], before_update=[hook])
-    opts = unprotected(pulumi.ResourceOptions(parent=parent, hooks=hooks))  # a rollback to 1.4.0 removes the stash
+    # A rollback to 1.4.0 removes the Stash.
+    opts = unprotected(pulumi.ResourceOptions(parent=parent, hooks=hooks, transforms=[keep_last_plan]))
     stash = pulumi.Stash("volume-sizes", input=plan.apply(_summarize), opts=opts)
     size = pulumi.Output.all(first_values, plan, stash.output).apply(
         lambda each: resolved(settings, partial(_member_volume_size, each[0], each[1] if is_preview else []))
