@@ -37,9 +37,9 @@ _BYTES_PER_COUNTER = 1024
 _INDEXED_BYTES_PER_SECOND = 3_000_000
 _READ_COUNTERS_PER_SECOND = 40_000
 
-# etcd's default for the entries that the leader keeps, and the transactions per second of a busy deployment.
+# etcd's default for the entries that the leader keeps, and the most transactions per second of `make bench`.
 _DEFAULT_CATCH_UP_ENTRIES = 5000
-_ENTRIES_PER_SECOND = 125
+_ENTRIES_PER_SECOND = 400
 
 # etcd's default for the seconds between two corruption checks.
 _DEFAULT_HASH_CHECK_INTERVAL = 60

@@ -11,6 +11,7 @@ from etcd import keys
 from etcd.errors import EtcdUnavailableError
 from etcd.member import MemberClient
 from etcd.operations import put
+from ha_counter.config import sizing
 from tests.members.cluster import TIMEOUT
 from tests.members.healing.steps import ENDPOINTS, assert_equal_data, count, is_leader, lose_volumes, wait_until_healthy
 
@@ -25,6 +26,12 @@ _STEPS = (
 
 # etcd logs this message if it has indexed the leader's data while it was running, and so beside its busy loop.
 _INDEXED_BESIDE_LOOP = "restored mvcc store"
+
+# The highest rate of a single client in docs/performance.md. Each of its increments is a Raft log entry.
+_ENTRIES_PER_SECOND = 383
+
+# Seconds for which a leader keeps its whole log after it has sent a copy (`releaseDelayAfterSnapshot` in etcd).
+_LOG_HOLD_SECONDS = 30
 
 
 def joins(deployment, _rng):
@@ -55,6 +62,35 @@ def joins(deployment, _rng):
         _read_until(log, "restarting etcd to index them")
         wait_until_healthy(deployment)
     assert count(1).value == total + 1
+
+
+def join_under_load(deployment, _rng):
+    """A joining member misses as many entries as it would while it indexes a full database. It needs no second copy."""
+    kubernetes, sizes = (
+        deployment.kubernetes,
+        {"etcd_storage": "1Gi", "etcd_memory_limit": "1Gi", "etcd_cpu_limit": "1"},
+    )
+    kubernetes.extra_environment["CATCH_UP_ENTRIES"] = str(sizing.catch_up_entries(sizes))
+    for member in range(3):
+        kubernetes.delete_pod(member)
+        wait_until_healthy(deployment)
+    _write_entries(200)
+    with (deployment.folder / "etcd-2.log").open() as log:
+        log.read()
+        lose_volumes(deployment, 2)
+        _read_until(log, "restarting etcd to index them")
+        kubernetes.lose_node(2, keeps_volume=True)
+        time.sleep(_LOG_HOLD_SECONDS)
+        _write_entries(_ENTRIES_PER_SECOND * sizing.member_start_seconds(sizes))
+        kubernetes.return_node(2)
+        wait_until_healthy(deployment)
+        assert_equal_data()
+        assert "receiving database snapshot" not in log.read()
+
+
+def _write_entries(number):
+    with MemberClient(ENDPOINTS[0], timeout=TIMEOUT) as etcd, ThreadPoolExecutor(20) as threads:
+        list(threads.map(etcd.transact, [TxnRequest(success=[put(b"load", b"")])] * number))
 
 
 def _fill():

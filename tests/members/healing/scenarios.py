@@ -28,7 +28,7 @@ from tests.members.cluster import wait_until
 from tests.members.healing.bucket_scenarios import BUCKET_SCENARIOS
 from tests.members.healing.dashboard_scenario import dashboard
 from tests.members.healing.deployment import PROGRAMS, VOLUME_SIZE, Deployment, isolate
-from tests.members.healing.join_scenarios import joins
+from tests.members.healing.join_scenarios import join_under_load, joins
 from tests.members.healing.space_scenarios import SPACE_SCENARIOS
 from tests.members.healing.steps import (
     ENDPOINTS,
@@ -508,6 +508,7 @@ SCENARIOS = {
         full_database_grows,
         changed_etcd_version,
         joins,
+        join_under_load,
         joins_with_previous_etcd,
         undone_update,
         undone_update_without_member,
