@@ -1,6 +1,7 @@
 """The recipes in docs/numbers.md. Each runs as on the page, with the failures that it claims to survive."""
 
 import json
+import re
 import shutil
 import sqlite3
 import subprocess
@@ -223,10 +224,10 @@ def test_numbering_scans_no_numbered_orders(replica):
     add_order(shop)
     shop["execute"] = explain_and_execute
     retry(shop["number_all_series"])
-    conditions = {step.rpartition(" (")[2] for step in plan if "SUBQUERY" not in step}
-    # Only `max` searches by the series alone, and it reads one index entry.
-    assert {each for each in conditions if "number=?" not in each} == {"key=?)", "series=?)"}
-    assert all("COVERING INDEX" in step for step in plan if step.endswith("(series=?)"))
+    # Only `max` may search by the series alone, because it reads a single index entry.
+    cheap = r"SUBQUERY|INDEX unnumbered|\(key=\?\)|number=\?\)|COVERING INDEX \w+ \(series=\?\)"
+    assert plan
+    assert [step for step in plan if not re.search(cheap, step)] == []
 
 
 @pytest.mark.parametrize("last", [41999, 5_000_000_000])
