@@ -94,8 +94,8 @@ def of_backup(status: Mapping[str, Any]) -> Iterator[str]:
     """
     if not status:
         yield (
-            "The backup service does not answer: "
-            "`kubectl describe pod --selector=app.kubernetes.io/name=etcd-backup` says why."
+            "The backup service did not answer in time. If this persists, see "
+            "`kubectl describe pod --selector=app.kubernetes.io/name=etcd-backup`."
         )
     elif status.get("problem"):
         yield f"The backup journal is interrupted: {str(status['problem']).rstrip('.')}."

@@ -47,8 +47,8 @@ def test_controller_is_quoted_only_if_urgent():
             {},
             [
                 (
-                    "The backup service does not answer: "
-                    "`kubectl describe pod --selector=app.kubernetes.io/name=etcd-backup` says why."
+                    "The backup service did not answer in time. If this persists, see "
+                    "`kubectl describe pod --selector=app.kubernetes.io/name=etcd-backup`."
                 )
             ],
         ),
