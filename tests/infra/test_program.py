@@ -80,21 +80,22 @@ def test_pod_on_lost_node_delays_no_update(run):
     assert {each.inputs["spec"]["strategy"]["type"] for each in deployments} == {"RollingUpdate"}
 
 
-def test_pulumi_awaits_services_only_after_pods(run):
+def test_pulumi_awaits_no_service(run):
     """Pulumi waits only ten minutes for a Service's pods, and building the images may take longer."""
+    for service in run.of_type("kubernetes:core/v1:Service"):
+        assert service.inputs["metadata"]["annotations"]["pulumi.com/skipAwait"] == "true", service.name
+
+
+@pytest.mark.parametrize("name", ["etcd-backup", "etcd-controller", "nfs-service"])
+def test_service_that_others_need_follows_its_pods(run, name):
     pods = {
         each.inputs["spec"]["selector"]["matchLabels"]["app.kubernetes.io/name"]: each.urn
         for each in run.resources
         if each.type.startswith("kubernetes:apps/")
     }
-    services = run.of_type("kubernetes:core/v1:Service")
-    awaited = [
-        each for each in services if "pulumi.com/skipAwait" not in each.inputs["metadata"].get("annotations", {})
-    ]
+    service = run.find("kubernetes:core/v1:Service", name)
 
-    assert {each.name for each in awaited} == {"etcd-backup", "etcd-controller", "nfs-service"}
-    for service in awaited:
-        assert pods[service.inputs["spec"]["selector"]["app.kubernetes.io/name"]] in service.options.dependencies
+    assert pods[service.inputs["spec"]["selector"]["app.kubernetes.io/name"]] in service.options.dependencies
 
 
 def test_members_do_not_depend_on_backup(run):
