@@ -218,7 +218,7 @@ def assert_equal_data(members: int = 3) -> None:
             lambda: all(client.status().revision >= revision for client in clients), "all have the newest revision"
         )
         request = rpc.HashKVRequest(revision=revision)
-        hashes = {call(client.maintenance.HashKV, request).hash for client in clients}
+        hashes = {call(client.maintenance.HashKV, request, TIMEOUT).hash for client in clients}
         assert len(hashes) == 1, "members' data differ"
 
 
