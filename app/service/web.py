@@ -2,15 +2,19 @@
 
 import hashlib
 import json
+import ssl
 from collections.abc import Iterator
 from http.client import HTTPException, HTTPResponse
 from pathlib import Path
 from urllib.error import HTTPError
-from urllib.request import HTTPHandler, HTTPSHandler, ProxyHandler, Request, build_opener
+from urllib.request import HTTPSHandler, ProxyHandler, Request, build_opener
 
 from service.tls import Identity
 
 _BLOCK_SIZE = 1 << 20
+
+# Without a context, Python 3.12 and later load the system's CAs for each opener, even for plain HTTP. That takes 40 ms.
+_CONTEXT_WITHOUT_CAS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 
 
 class WebError(Exception):
@@ -23,7 +27,7 @@ def send(request: Request, timeout: float, identity: Identity | None = None) -> 
     `identity` holds the client certificate to present, or is None without TLS.
     """
     try:
-        handler = HTTPSHandler(context=identity.client_context) if identity is not None else HTTPHandler()
+        handler = HTTPSHandler(context=identity.client_context if identity is not None else _CONTEXT_WITHOUT_CAS)
         response: HTTPResponse = build_opener(ProxyHandler({}), handler).open(request, timeout=timeout)
     except HTTPError as error:
         with error:

@@ -1,3 +1,4 @@
+from unittest.mock import patch
 from urllib.request import Request
 
 import pytest
@@ -19,6 +20,13 @@ def test_error_says_why_call_failed(server, answer, reason):
     server.answers["GET /a"] = answer
     with pytest.raises(WebError, match=reason):
         web.call(f"{server.url}/a", 60)
+
+
+def test_plain_http_loads_no_system_cas(server):
+    server.answers["GET /a"] = Answer(b"text")
+    with patch("ssl.SSLContext.load_default_certs") as load:
+        assert web.call(f"{server.url}/a", 60) == b"text"
+    load.assert_not_called()
 
 
 def download(url, path):
