@@ -78,11 +78,11 @@ def reject_mistaken_parameters(environ: Mapping[str, Any], body: bytes) -> None:
             continue
         if name.lower() == intended:
             raise falcon.HTTPBadRequest(
-                description=f"The address has {environ['QUERY_STRING'][:MAX_QUOTED]!r}, in which `{intended}` is "
+                description=f"The URL has {environ['QUERY_STRING'][:MAX_QUOTED]!r}, in which `{intended}` is "
                 "garbled. Parameters look like this: ?by=N&limit=N."
             )
         raise falcon.HTTPBadRequest(
-            description=f"The address has {f'{name}={value}'[:MAX_QUOTED]!r}, but the parameter is called "
+            description=f"The URL has {f'{name}={value}'[:MAX_QUOTED]!r}, but the parameter is called "
             f"`{intended}`: ?{intended}=N.{' The value is then at least N + 1.' if intended == 'above' else ''}"
         )
     # A client that puts `by` in the URL knows where parameters belong, so its body must have another purpose.
@@ -90,7 +90,7 @@ def reject_mistaken_parameters(environ: Mapping[str, Any], body: bytes) -> None:
         return
     if misplaced := _parameter_in_body(body, environ.get("CONTENT_TYPE", "")):
         raise falcon.HTTPBadRequest(
-            description=f"`{misplaced}` is in the body, but belongs in the address: ?{misplaced}=N."
+            description=f"`{misplaced}` is in the body, but belongs in the URL: ?{misplaced}=N."
         )
 
 
@@ -106,7 +106,7 @@ def reject_misplaced_key(environ: Mapping[str, Any], body: bytes) -> None:
             names += content
     if misplaced := next(filter(is_key_name, names), None):
         raise falcon.HTTPBadRequest(
-            description=f"`{misplaced[:MAX_QUOTED]}` is in the address or the body, but the key belongs in the header "
+            description=f"`{misplaced[:MAX_QUOTED]}` is in the URL or the body, but the key belongs in the header "
             "Idempotency-Key."
         )
 

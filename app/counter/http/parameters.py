@@ -9,7 +9,6 @@ import falcon
 
 from counter.http.environ import MISSPELLED_KEY_HEADER
 from counter.http.idempotency_key import normalized_key
-from counter.http.mistaken_parameters import reject_misplaced_key, reject_mistaken_parameters
 from service.falcon_app import MAX_QUOTED
 
 _Default = TypeVar("_Default", str, None)
@@ -46,12 +45,8 @@ def check_name(environ: Mapping[str, Any], counter_name: str) -> None:
 
 def by(environ: Mapping[str, Any]) -> int | None:
     """Return the number to add to the counter, or None if the request has no `by`."""
-    body = environ["wsgi.input"].read(-1)
-    if not body and not environ["QUERY_STRING"]:  # the common case
+    if not environ["QUERY_STRING"]:  # the common case
         return None
-    reject_mistaken_parameters(environ, body)
-    if key_header(environ) is None:
-        reject_misplaced_key(environ, body)
     return _whole_number(environ, "by", 1, _MAX_BY)
 
 
@@ -122,9 +117,7 @@ def _parameter(environ: Mapping[str, Any], name: str, default: _Default) -> str 
     pairs = [pair for pair in parse_qsl(environ["QUERY_STRING"], keep_blank_values=True) if pair[0].lower() == name]
     if [spelling for spelling, _ in pairs] not in ([], [name]):
         quoted = "&".join(map("=".join, pairs))[:MAX_QUOTED]
-        raise falcon.HTTPBadRequest(
-            description=f"The address has {quoted!r}, but must have `{name}` once, in small letters."
-        )
+        raise falcon.HTTPBadRequest(description=f"The URL has {quoted!r}, but must have `{name}` once, in lowercase.")
     return pairs[0][1] if pairs else default
 
 

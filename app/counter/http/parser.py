@@ -60,7 +60,7 @@ class Parser(RedactingParser):
         try:
             super().parse_header(header_plus)
         except ValueError:  # waitress does not catch it
-            raise ParsingError("The request's address or Content-Length is invalid") from None
+            raise ParsingError("The request's URL or Content-Length is invalid") from None
         host = self.headers.get("HOST", "" if self.version == "1.0" else "?")
         if not _HOST.fullmatch(host):
             raise ParsingError("There must be one Host, a name or an address, and maybe a port")

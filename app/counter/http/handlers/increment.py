@@ -5,6 +5,7 @@ import falcon
 from counter.http import parameters
 from counter.http.access import Clients
 from counter.http.environ import CLIENT_NAME, LOG_FIELDS, Environ
+from counter.http.mistaken_parameters import reject_misplaced_key, reject_mistaken_parameters
 from counter.http.responses import UnknownOutcomeError, json_body, respond_with_value, result
 from counter.http.two_step_app import TwoStepResource, Work
 from counter.metrics import Metrics
@@ -32,6 +33,11 @@ class Increment(TwoStepResource):
         parameters.check_name(environ, name)
         client.require_count(name)
         parameters.reject_prefetch(environ)
+        body = environ["wsgi.input"].read(-1)
+        if body or environ["QUERY_STRING"]:  # most requests have neither
+            reject_mistaken_parameters(environ, body)
+            if parameters.key_header(environ) is None:
+                reject_misplaced_key(environ, body)
         by = environ[_BY] = parameters.by(environ)
         limit, above = parameters.limit_and_above(environ)
         key = parameters.key(environ, is_required=self._requires_key)

@@ -80,19 +80,19 @@ def post(client, query="", content_type="", body=""):
 def test_by_in_the_body_is_refused(client, replica, content_type, body):
     result = post(client, "", content_type, body)
     assert (result.status_code, replica.epoch_state.totals) == (400, {})
-    assert result.json["message"] == "`by` is in the body, but belongs in the address: ?by=N."
+    assert result.json["message"] == "`by` is in the body, but belongs in the URL: ?by=N."
 
 
 @pytest.mark.parametrize(("content_type", "body"), BODIES_WITH_LIMIT.values(), ids=BODIES_WITH_LIMIT)
 def test_limit_alone_in_the_body_is_refused(client, replica, content_type, body):
     result = post(client, "", content_type, body)
     assert (result.status_code, replica.epoch_state.totals) == (400, {})
-    assert result.json["message"] == "`limit` is in the body, but belongs in the address: ?limit=N."
+    assert result.json["message"] == "`limit` is in the body, but belongs in the URL: ?limit=N."
 
 
 @pytest.mark.parametrize("body", ["above=41999", '{"above": 41999, "limit": 50000}', '{"params": {"above": 41999}}'])
 def test_above_in_the_body_is_refused(client, body):
-    assert post(client, body=body).json["message"] == "`above` is in the body, but belongs in the address: ?above=N."
+    assert post(client, body=body).json["message"] == "`above` is in the body, but belongs in the URL: ?above=N."
 
 
 @pytest.mark.parametrize(("content_type", "body"), OTHER_BODIES.values(), ids=OTHER_BODIES)
@@ -124,7 +124,7 @@ def test_other_name_of_a_parameter_is_refused(client, replica, query, parameter)
 
 def test_refusal_quotes_the_unknown_parameter(client):
     message = post(client, "utm_source=x&amount=5").json["message"]
-    assert message == "The address has 'amount=5', but the parameter is called `by`: ?by=N."
+    assert message == "The URL has 'amount=5', but the parameter is called `by`: ?by=N."
 
 
 @pytest.mark.parametrize(
