@@ -4,8 +4,9 @@ Such a setting can be passed to a resource unchanged. Code that computes somethi
 `resolved`.
 """
 
-from collections.abc import Callable
-from typing import Any, TypeVar, cast
+from collections import ChainMap
+from collections.abc import Callable, Iterator, Mapping
+from typing import TypeVar, cast
 
 import pulumi
 
@@ -28,9 +29,14 @@ def resolved(settings: Settings, compute: Callable[[Settings], _Result]) -> "_Re
     except _UnresolvedError as unresolved:
         name, output = unresolved.args
     computed: pulumi.Output[_Result] = output.apply(
-        lambda value: resolved(cast(Settings, {**settings, name: value}), compute)
+        lambda value: resolved(with_setting(settings, name, value), compute)
     )
     return computed
+
+
+def with_setting(settings: Settings, name: str, value: object) -> Settings:
+    """Return the settings with one value replaced. Unlike a copy, this reads none of the others."""
+    return cast(Settings, ChainMap({name: value}, cast(dict[str, object], settings)))
 
 
 async def cluster_address(settings: Settings) -> tuple[str, str] | None:
@@ -43,9 +49,20 @@ class _UnresolvedError(BaseException):
     """The signal that a setting is still an Output. It is a BaseException, so that `except Exception` lets it pass."""
 
 
-class _PlainSettings(dict[str, Any]):
-    def __getitem__(self, name: str) -> Any:  # noqa: ANN401 - each setting has its own type
-        value = super().__getitem__(name)
+class _PlainSettings(Mapping[str, object]):
+    """A view of the settings that raises _UnresolvedError instead of returning an Output."""
+
+    def __init__(self, settings: Mapping[str, object]) -> None:
+        self._settings = settings
+
+    def __getitem__(self, name: str) -> object:
+        value = self._settings[name]
         if isinstance(value, pulumi.Output):
             raise _UnresolvedError(name, value)
         return value
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._settings)
+
+    def __len__(self) -> int:
+        return len(self._settings)

@@ -7,7 +7,7 @@ from typing import TypeVar
 import pulumi
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from ha_counter.config.outputs import resolved
+from ha_counter.config.outputs import resolved, with_setting
 from ha_counter.config.settings import Settings
 from ha_counter.kube.cluster import Object
 from ha_counter.kube.objects import PART_OF
@@ -51,7 +51,7 @@ class SharedArgs:
     def with_real_size(self, compute: Callable[[Settings], _Result]) -> pulumi.Output[_Result]:
         """Call `compute` with settings in which `etcdStorage` is what the members' volumes hold so far."""
         return self.member_volume_size.apply(
-            lambda size: resolved({**self.settings, "etcd_storage": str(size)}, compute)
+            lambda size: resolved(with_setting(self.settings, "etcd_storage", str(size)), compute)
         )
 
     def url(self, host: str, port: int) -> str:
