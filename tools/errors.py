@@ -67,5 +67,6 @@ def exit_code(command: Callable[[], int | None]) -> int:
 def _is_reader_gone() -> bool:
     """Whether stdout's reader has exited, as `head` does after enough lines. Any other broken pipe is an error."""
     reader = select.poll()
-    reader.register(sys.stdout.fileno(), 0)  # poll always reports POLLERR
-    return any(event & select.POLLERR for _, event in reader.poll(0))
+    reader.register(sys.stdout.fileno(), select.POLLOUT)
+    # Linux reports POLLERR, and macOS POLLHUP.
+    return any(event & (select.POLLERR | select.POLLHUP) for _, event in reader.poll(0))

@@ -2,9 +2,13 @@
 
 import resource
 import socket
+from contextlib import suppress
 
 # Seconds for which a server accepts no connections after the process has run out of file descriptors.
 ACCEPT_PAUSE = 0.5
+
+# macOS reports no hard limit for open files, but may refuse a soft limit above OPEN_MAX (see its setrlimit(2)).
+_OPEN_MAX = 10240
 
 
 def listen(port: int, address: str = "") -> socket.socket:
@@ -20,6 +24,8 @@ def listen(port: int, address: str = "") -> socket.socket:
 
 
 def raise_open_file_limit() -> None:
-    """Raise the open file limit. Each connection uses a file descriptor, and some runtimes default to only 1024."""
-    _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
+    """Raise the open file limit, if the system allows it. Each connection needs a file, and the default may be 256."""
+    soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    wanted = max(soft_limit, _OPEN_MAX) if hard_limit == resource.RLIM_INFINITY else hard_limit
+    with suppress(ValueError, OSError):
+        resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard_limit))

@@ -28,7 +28,8 @@ def test_wrk_gets_highest_limit_of_open_files(install):
     install("wrk", "echo $(ulimit -n) 0 0", accepts=WRK_CALLS)
     soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(soft_limit, 1000), hard_limit))
-    assert run_load("http://127.0.0.1/increment", 2500, 10).rate == hard_limit
+    highest = 10240 if hard_limit == resource.RLIM_INFINITY else hard_limit
+    assert run_load("http://127.0.0.1/increment", 2500, 10).rate == highest
 
 
 def test_cost_includes_all_processes(wrk_arguments, monkeypatch):

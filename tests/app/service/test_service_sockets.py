@@ -1,9 +1,11 @@
+import resource
 import socket
 from contextlib import closing
+from unittest.mock import Mock
 
 import pytest
 
-from service.sockets import listen
+from service.sockets import listen, raise_open_file_limit
 
 
 def can_connect(address, port):
@@ -34,3 +36,15 @@ def test_socket_accepts_ipv4_where_ipv6_is_missing(monkeypatch):
     with closing(listen(0)) as listener:
         assert listener.family == socket.AF_INET
         assert can_connect("127.0.0.1", listener.getsockname()[1])
+
+
+@pytest.mark.parametrize("refusal", [None, ValueError, OSError])
+@pytest.mark.parametrize(
+    ("soft", "hard", "wanted"),
+    [(1024, 524288, 524288), (256, resource.RLIM_INFINITY, 10240), (65536, resource.RLIM_INFINITY, 65536)],
+)
+def test_file_limit_is_raised_where_possible(monkeypatch, soft, hard, wanted, refusal):
+    monkeypatch.setattr(resource, "getrlimit", lambda _: (soft, hard))
+    monkeypatch.setattr(resource, "setrlimit", Mock(side_effect=refusal))
+    raise_open_file_limit()
+    resource.setrlimit.assert_called_once_with(resource.RLIMIT_NOFILE, (wanted, hard))
