@@ -6,7 +6,12 @@ import shutil
 
 import pytest
 
+from service.sockets import raise_open_file_limit
 from tests.app.fake_http_server import FakeHttpServer
+
+
+def pytest_configure():
+    raise_open_file_limit()  # some tests open hundreds of connections
 
 
 @pytest.fixture

@@ -7,6 +7,7 @@ from tests import ports
 from tests.app.counter.in_memory_etcd import InMemoryEtcd
 from tests.app.fake_http_server import FakeHttpServer
 from tests.app.identities import Identities
+from tests.servers import close_servers  # noqa: F401
 
 
 class Clock:

@@ -7,6 +7,7 @@ from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.cli.deployed.fake_backup import FakeBackup
 from tests.cli.deployed.fake_deployment import FakeDeployment, serve_backup
 from tests.command_fixtures import *  # noqa: F403
+from tests.servers import close_servers  # noqa: F401
 
 
 @pytest.fixture

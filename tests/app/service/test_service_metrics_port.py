@@ -8,7 +8,6 @@ from prometheus_client import CollectorRegistry, Gauge
 
 from service.certificate_expiry import own_deadlines
 from service.metrics_port import serve_metrics
-from service.sockets import raise_open_file_limit
 from tests.app.identities import Flaw
 
 CERTIFICATE = "ha_counter_certificate_expiry_timestamp_seconds"
@@ -49,7 +48,6 @@ def test_metrics_show_when_certificate_expires(identities, unused_ports, caplog)
 
 
 def test_probes_are_answered_beside_thousand_idle_connections(unused_port):
-    raise_open_file_limit()
     serve_metrics(unused_port, CollectorRegistry(), None, {})
 
     def probe(connection):

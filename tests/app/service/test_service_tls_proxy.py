@@ -1,5 +1,7 @@
+import asyncio
 import socket
 import ssl
+from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 
 import pytest
@@ -11,9 +13,23 @@ from tests.app.identities import Flaw, Identities
 from tests.waiting import wait_until
 
 # The address at which others reach this pod. The server behind the proxy listens at 127.0.0.1.
-POD_IP = "127.0.0.2"
+POD_IP = "::1"  # macOS has no 127.0.0.2
 
 REQUEST = b"GET /a HTTP/1.0\r\n\r\n"
+
+
+@pytest.fixture(autouse=True)
+def close_proxies(monkeypatch):
+    """Have proxies serve until the test ends, and not forever."""
+    end_of_test = Future()
+
+    async def serve(server):
+        await asyncio.wrap_future(end_of_test)
+        server.close()
+
+    monkeypatch.setattr(asyncio.Server, "serve_forever", serve)
+    yield
+    end_of_test.set_result(None)
 
 
 @pytest.fixture

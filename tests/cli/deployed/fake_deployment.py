@@ -88,7 +88,7 @@ class FakeDeployment(InMemoryKube):
 
 
 def serve_backup(backup):
-    """Serve the real backup HTTP API on top of a fake backup service, until the tests end. Returns the port."""
+    """Serve the real backup HTTP API on top of a fake backup service, until the test ends. Returns the port."""
     server = create_server(create_app(backup), host="127.0.0.1", port=0)
     threading.Thread(target=server.run, daemon=True).start()
     return server.effective_port

@@ -1,11 +1,10 @@
 import socket
 import threading
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from unittest.mock import Mock
 
 import pytest
-from waitress import wasyncore
 
 from counter.coalesced_read import CoalescedRead
 from counter.http import server
@@ -17,7 +16,7 @@ from counter.http.two_step_app import TwoStepApp
 from counter.metrics import Metrics
 from service.falcon_app import FunctionResource
 from service.sockets import listen
-from tests.app.counter.http.running_server import Client, Large, RunningServer
+from tests.app.counter.http.running_server import Client, Large, RunningServer, close_waitress
 from tests.app.counter.http.validating_client import ValidatingClient
 from tests.waiting import TIMEOUT
 
@@ -69,10 +68,8 @@ def running(monkeypatch):
     monkeypatch.setattr(server, "_CHECK_INTERVAL", 0.01)
     monkeypatch.setattr(server, "_DRAIN_TIME", 0.0)
     monkeypatch.setattr(server, "_MIN_SHUTDOWN_TIME", 0.1)
-    running = RunningServer()
-    yield running
-    running.server.stop()
-    running.thread.join(TIMEOUT)
+    with RunningServer() as running:
+        yield running
 
 
 @pytest.fixture
@@ -95,10 +92,12 @@ def stepped(is_shared, stepped_app):
     """A server whose loop runs only when the test calls `serve_once`."""
     waitress = ThreadlessServer(stepped_app, listen(0, "127.0.0.1"), threading.Event(), is_shared=is_shared)
     yield waitress
-    wasyncore.close_all(waitress._map)
+    close_waitress(waitress)
 
 
 @pytest.fixture
 def connect(stepped):
     with ExitStack() as stack:
-        yield lambda: Client(stack.enter_context(socket.create_connection(stepped.socket.getsockname(), TIMEOUT)))
+        yield lambda: stack.enter_context(
+            closing(Client(socket.create_connection(stepped.socket.getsockname(), TIMEOUT)))
+        )

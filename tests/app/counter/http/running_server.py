@@ -5,8 +5,12 @@ import socket
 import struct
 import threading
 from concurrent.futures import Future
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from email.message import Message
+from unittest.mock import patch
+
+from waitress import wasyncore
 
 from counter.http.responses import serialize_error
 from counter.http.server import Server
@@ -15,6 +19,29 @@ from counter.http.two_step_app import TwoStepApp, TwoStepResource
 from counter.metrics import Metrics
 from service.sockets import listen
 from tests.waiting import TIMEOUT, wait_until
+
+
+def close_waitress(waitress):
+    """Close the files of a ThreadlessServer that is not running."""
+    waitress._is_awake = True  # so that work that ends later doesn't write to the closed trigger
+    wasyncore.close_all(waitress._map)
+    waitress._selector.close()
+
+
+@contextmanager
+def serving(server):
+    """Run a server in a thread, and yield that thread. Afterwards, stop the server without a delay, and close it."""
+    thread = threading.Thread(target=server.run, daemon=True)
+    thread.start()
+    try:
+        yield thread
+    finally:
+        with patch.multiple("counter.http.server", _MIN_SHUTDOWN_TIME=0, _SHUTDOWN_TIMEOUT=0):
+            server.stop()
+            server.stop()  # skips the drain time
+            server._waitress.trigger.pull_trigger()
+            thread.join(TIMEOUT)
+        close_waitress(server._waitress)
 
 
 class Quick:
@@ -52,14 +79,15 @@ class InvalidHeader:
         response.set_header("X-Lines", "one\ntwo")
 
 
-class RunningServer:
-    """A server in a thread of its own.
+class RunningServer(ExitStack):
+    """A server in a thread of its own. As a context manager, it closes the server and its clients.
 
     Attributes:
         slow_work: The futures that requests to /slow wait for, in order of arrival.
     """
 
     def __init__(self, listener=None):
+        super().__init__()
         self.slow_work = []
         self.metrics = Metrics()
         app = TwoStepApp(
@@ -74,11 +102,11 @@ class RunningServer:
         app.falcon_app.add_middleware(TelemetryMiddleware(self.metrics))
         app.falcon_app.set_error_serializer(serialize_error)
         self.server = Server(app, listener or listen(0), threading.Event())
-        self.thread = threading.Thread(target=self.server.run, daemon=True)
-        self.thread.start()
+        self.thread = self.enter_context(serving(self.server))
 
     def connect(self):
-        return Client(socket.create_connection(("127.0.0.1", self.server.port), timeout=TIMEOUT))
+        connection = socket.create_connection(("127.0.0.1", self.server.port), timeout=TIMEOUT)
+        return self.enter_context(closing(Client(connection)))
 
     def request(self, path):
         client = self.connect()

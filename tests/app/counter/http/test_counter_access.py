@@ -3,6 +3,7 @@
 import http.client
 import json
 import threading
+from contextlib import closing
 from dataclasses import replace
 from unittest.mock import Mock
 
@@ -16,6 +17,7 @@ from counter.http.handlers import counters
 from counter.http.server import Server
 from service.logs import JsonFormatter
 from service.sockets import listen
+from tests.app.counter.http.running_server import serving
 from tests.app.counter.replica_settings import SETTINGS
 from tests.waiting import TIMEOUT
 
@@ -73,7 +75,6 @@ def etcd_calls(dependencies):
 def send(dependencies):
     """Return a function that sends a request, and returns the response. All requests share one connection."""
     server = Server(create_app(dependencies), listen(0), threading.Event())
-    threading.Thread(target=server.run, daemon=True).start()
     connection = http.client.HTTPConnection("127.0.0.1", server.port, timeout=TIMEOUT)
 
     def send(method, target, token=None, **headers):
@@ -83,10 +84,8 @@ def send(dependencies):
         response.text = response.read().decode()
         return response
 
-    yield send
-    connection.close()
-    server.stop()
-    server.stop()
+    with serving(server), closing(connection):
+        yield send
 
 
 def test_every_route_has_a_rule(dependencies):

@@ -10,6 +10,7 @@ from counter.http.api import create_app
 from counter.http.server import Server
 from service.metrics_port import serve_metrics
 from service.sockets import listen
+from tests.app.counter.http.running_server import close_waitress, serving
 from tests.waiting import wait_until
 
 PATHS = ["healthz", "livez", "metrics", "version"]
@@ -19,8 +20,9 @@ PATHS = ["healthz", "livez", "metrics", "version"]
 def client_server(dependencies, monkeypatch):
     """A client-facing server that is not running yet, so it appears to hang once a test shortens _HANG_TIMEOUT."""
     monkeypatch.setattr(server, "_HANG_TIMEOUT", 60.0)
-    monkeypatch.setattr(server, "_DRAIN_TIME", 0.0)
-    return Server(create_app(dependencies), listen(0), threading.Event())
+    client_server = Server(create_app(dependencies), listen(0), threading.Event())
+    yield client_server
+    close_waitress(client_server._waitress)
 
 
 @pytest.fixture
@@ -54,8 +56,5 @@ def test_replica_stopping_or_without_etcd_is_only_live(get, store, stopping):
 def test_hanging_loop_fails_probes_until_it_continues(get, client_server, monkeypatch):
     monkeypatch.setattr(server, "_HANG_TIMEOUT", 0.5)
     wait_until(lambda: [get(path)[0] for path in PATHS] == [503, 503, 200, 200])
-    thread = threading.Thread(target=client_server.run)
-    thread.start()
-    wait_until(lambda: [get(path)[0] for path in PATHS] == [200] * 4)
-    client_server.stop()
-    thread.join()
+    with serving(client_server):
+        wait_until(lambda: [get(path)[0] for path in PATHS] == [200] * 4)

@@ -6,15 +6,13 @@ Nearly all of them are for /increment, so each 200 must add one to the count, an
 import http.client
 import json
 import socket
-import threading
-from contextlib import closing
 
 import pytest
 
-from counter.http import server as server_module
 from counter.http.api import create_app
 from counter.http.server import Server
 from service.sockets import listen
+from tests.app.counter.http.running_server import serving
 from tests.waiting import TIMEOUT
 
 HOST = b"Host: a.host\r\n"
@@ -132,17 +130,10 @@ LONG = {
 
 
 @pytest.fixture
-def connection(dependencies, stopping, monkeypatch):
-    monkeypatch.setattr(server_module, "_CHECK_INTERVAL", 0.01)
-    monkeypatch.setattr(server_module, "_DRAIN_TIME", 0.0)
-    monkeypatch.setattr(server_module, "_MIN_SHUTDOWN_TIME", 0.0)
+def connection(dependencies, stopping):
     server = Server(create_app(dependencies), listen(0), stopping)
-    thread = threading.Thread(target=server.run)
-    thread.start()
-    with closing(socket.create_connection(("127.0.0.1", server.port), TIMEOUT)) as connection:
+    with serving(server), socket.create_connection(("127.0.0.1", server.port), TIMEOUT) as connection:
         yield connection
-    server.stop()
-    thread.join(TIMEOUT)
 
 
 @pytest.mark.parametrize(

@@ -3,6 +3,7 @@
 import json
 import socket
 import time
+from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
@@ -182,14 +183,12 @@ def test_draining_server_serves_but_closes_connections(running, monkeypatch):
 def test_stopping_server_accepts_connections_during_drain_time(monkeypatch, clock):
     monkeypatch.setattr(server, "time", SimpleNamespace(monotonic=clock))
     monkeypatch.setattr(server, "_MIN_SHUTDOWN_TIME", 0.0)
-    running = RunningServer()
-    running.server.stop()
-    for _ in range(4):
-        clock.advance(1)
-        wait_until(lambda: running.server._checked_at == clock.now)
-    assert running.request("/quick").status_and_body() == (200, b"quick")
-    clock.advance(60)
-    running.thread.join(TIMEOUT)
+    with RunningServer() as running:
+        running.server.stop()
+        for _ in range(4):
+            clock.advance(1)
+            wait_until(lambda: running.server._checked_at == clock.now)
+        assert running.request("/quick").status_and_body() == (200, b"quick")
 
 
 def test_new_connection_is_served_after_drain_time(running, monkeypatch):
@@ -205,15 +204,16 @@ def test_new_connection_is_served_after_drain_time(running, monkeypatch):
 def test_server_on_shared_port_stops_without_errors(running, monkeypatch):
     monkeypatch.setattr(server, "_MIN_SHUTDOWN_TIME", 2.0)  # on a busy machine, a request may lag behind its connection
     port = running.server._waitress.socket.dup()
-    ending = RunningServer(port)
-    ending.server.stop()
-    while ending.thread.is_alive():
-        assert running.request("/quick").status_and_body() == (200, b"quick")
+    with RunningServer(port) as ending:
+        ending.server.stop()
+        while ending.thread.is_alive():
+            with closing(running.request("/quick")) as client:
+                assert client.status_and_body() == (200, b"quick")
 
 
 def refuses_connections(running):
     try:
-        running.connect()
+        running.connect().close()
     except ConnectionRefusedError:
         return True
     except ConnectionResetError:

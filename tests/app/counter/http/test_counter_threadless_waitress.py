@@ -20,9 +20,9 @@ from counter.http.parser import Parser
 from counter.http.threadless_waitress import ThreadlessServer
 from counter.http.two_step_app import TwoStepApp
 from service import http_server
-from service.sockets import listen, raise_open_file_limit
+from service.sockets import listen
 from tests.app.counter.http.cpu_time import cpu_time
-from tests.app.counter.http.running_server import GET
+from tests.app.counter.http.running_server import GET, close_waitress
 from tests.waiting import TIMEOUT, wait_until
 
 # If waitress renamed one of these, it would silently stop calling ours.
@@ -66,7 +66,7 @@ def test_error_inside_waitress_has_unknown_outcome(running):
 def test_no_worker_threads_are_started():
     with patch.object(threading.Thread, "start") as start:
         server = ThreadlessServer(TwoStepApp({}), listen(0), threading.Event(), is_shared=False)
-    wasyncore.close_all(server._map)
+    close_waitress(server)
     start.assert_not_called()
 
 
@@ -122,7 +122,6 @@ def test_kernel_does_not_visit_idle_connections(stepped, connect):
     def cost_of_rounds():
         return cpu_time(lambda: [stepped.serve_once(0) for _ in range(1000)])
 
-    raise_open_file_limit()
     alone = cost_of_rounds()
     for _ in range(850):
         connect()
