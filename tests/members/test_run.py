@@ -5,6 +5,7 @@ import signal
 import subprocess
 from pathlib import Path
 
+import pytest
 import requests
 
 from chaos.clients import incrementing
@@ -45,7 +46,8 @@ def test_run_outlives_its_terminal_but_not_a_kill(tmp_path, programs):
     wait_for("the end of all programs", lambda: not any(map(is_taken, [run.port, *range(first, first + PORT_COUNT)])))
 
 
-def test_invalid_port_is_explained(tmp_path):
+@pytest.mark.usefixtures("programs_on_path")
+def test_invalid_port_is_explained():
     done = subprocess.run(
         ["make", "run", "PORT=80800"], cwd=CHECKOUT, stderr=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True
     )

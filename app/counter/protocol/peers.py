@@ -38,6 +38,9 @@ PEER_TIMEOUT = 0.3
 _MIN_BACKOFF = 0.3
 _MAX_BACKOFF = 3.0
 
+# Seconds until the server notices that it has been closed.
+_CLOSE_CHECK_INTERVAL = 0.1
+
 # Seconds that a peer may take for the TLS handshake.
 _HANDSHAKE_TIMEOUT = 5.0
 
@@ -130,7 +133,7 @@ class PeerServer(socketserver.ThreadingTCPServer):
         self.server_address = self.socket.getsockname()
         self._identity = identity
         self.submit_batch = submit_batch
-        threading.Thread(target=self.serve_forever, args=(0.1,), name="peers", daemon=True).start()
+        threading.Thread(target=self.serve_forever, args=(_CLOSE_CHECK_INTERVAL,), name="peers", daemon=True).start()
 
     def get_request(self) -> tuple[socket.socket, object]:
         """Accept a connection, with the current certificate. socketserver calls this method, and ignores OSError."""

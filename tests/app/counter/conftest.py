@@ -9,6 +9,11 @@ from service.epochs import Epoch
 from tests.app.counter.replica_settings import SETTINGS
 
 
+@pytest.fixture(autouse=True)
+def quick_close(monkeypatch):
+    monkeypatch.setattr("counter.protocol.peers._CLOSE_CHECK_INTERVAL", 0.01)
+
+
 @pytest.fixture
 def store(store):
     """etcd in its first epoch, before anything is counted."""
@@ -26,4 +31,4 @@ def replica_timeout():
 def replica(store, replica_timeout):
     with closing(Replica(store, SETTINGS, Metrics(), timeout=replica_timeout)) as replica:
         yield replica
-        store.is_down = store.loses_replies = False  # otherwise, closing the replica would take long
+        store.is_down = store.is_full = store.loses_replies = False  # otherwise, closing the replica would take long

@@ -203,7 +203,7 @@ def test_increment_after_expired_lease_is_counted(start, store):
 
 def test_total_is_not_read_after_lease_expired(start, store, monkeypatch):
     """A recovery does not wait for this replica, so it could lose a total that only this replica has returned."""
-    replica = start()
+    replica = start(timeout=1)
     monkeypatch.setattr(store, "read", Mock(side_effect=EtcdUnavailableError))  # hides the expiry from the replica
     store.expire(replica._counting_loop.receipt.lease)
     with pytest.raises(EtcdUnavailableError, match="no receipt"):
