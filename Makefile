@@ -69,14 +69,20 @@ ENCODINGS := PYTHONWARNDEFAULTENCODING=1
 # tests/skipped.py reads these reports.
 REPORT = --junitxml=.pytest_cache/$@.xml
 
-unit: .venv/installed ## run the tests that need neither etcd nor a cluster (ALL=1 adds the long ones)
-	@$(ENCODINGS) $(PYTHON) -m pytest $(LONG) $(REPORT) --numprocesses=auto --dist=worksteal tests/app tests/bench tests/chaos tests/cli tests/docs tests/infra tests/local tests/maintenance tests/monitoring tests/ops tests/tools
+UNIT_TESTS := tests/app tests/bench tests/chaos tests/cli tests/docs tests/infra tests/local tests/maintenance tests/monitoring tests/ops tests/tools
 
-members: .venv/installed ## run the tests on real etcd members (ALL=1 adds the long ones)
-	@$(PYTHON) -m pytest $(LONG) $(REPORT) --durations=15 --numprocesses=2 --dist=worksteal tests/members
+unit: .venv/installed ## run the quick tests that need neither etcd nor a cluster (ALL=1 adds the slow and long ones)
+	@$(ENCODINGS) $(PYTHON) -m pytest $(QUICK) $(REPORT) --numprocesses=auto --dist=worksteal $(UNIT_TESTS)
 
-test: promtool lint unit members ## run all checks and tests that need no Kubernetes
+members: .venv/installed ## run the quick tests on real etcd members (ALL=1 adds the slow and long ones)
+	@$(PYTHON) -m pytest $(QUICK) $(REPORT) --numprocesses=2 --dist=worksteal tests/members
+
+test: promtool lint unit members ## run all checks, and the quick tests that need no Kubernetes
 	@$(PYTHON) -m tests.skipped unit members
+
+slow: promtool ## run the slow tests that `make test` leaves out
+	@$(ENCODINGS) $(PYTHON) -m pytest -m 'slow and not long' $(REPORT) --durations=15 --numprocesses=2 --dist=worksteal $(UNIT_TESTS) tests/members
+	@$(PYTHON) -m tests.skipped slow
 
 e2e: .venv/installed ## run the tests on a local cluster, which they create (ALL=1 adds the long ones; after MINUTES=..., only the most important tests are started)
 	@MINUTES="$$MINUTES" $(PYTHON) -m pytest $(LONG) $(REPORT) --durations=25 -rs --no-fold-skipped tests/real_programs tests/control_plane tests/e2e
@@ -144,9 +150,10 @@ ENGINES := $${ENGINE:+--engine="$$ENGINE"}
 HA_COUNTER := $(PYTHON) -m ops.commands $(WHERE)
 OUTPUT := $${FORMAT:+--output="$$FORMAT"}
 LONG := $(if $(ALL),-m '')
+QUICK := $(or $(LONG),-m 'not slow and not long')
 AGREED := $(if $(filter 1 yes,$(YES)),--yes)
 
-.PHONY: help run up preview output rotate token status tour down destroy snapshot snapshots export restore replace-member move-member render sbom pulumi-cli lint unit members test e2e model chaos bench soak promtool golden graph pictures dashboard etcd outdated upgrade requirements
+.PHONY: help run up preview output rotate token status tour down destroy snapshot snapshots export restore replace-member move-member render sbom pulumi-cli lint unit members test slow e2e model chaos bench soak promtool golden graph pictures dashboard etcd outdated upgrade requirements
 
 # Delete a target whose recipe failed. For example, `python3 -m venv` leaves an incomplete .venv if Debian's package
 # python3-venv is missing.

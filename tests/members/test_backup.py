@@ -23,6 +23,8 @@ from tests.app.fake_http_server import FakeHttpServer, json_answer
 from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment, serve_backup
 from tests.members.cluster import wait_until
 
+pytestmark = pytest.mark.slow
+
 
 class Writer:
     """A background writer, throttled to leave CPU time for others. `last_count` is the last total etcd confirmed."""

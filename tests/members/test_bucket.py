@@ -16,6 +16,8 @@ from tests.infra.component import ARGS
 from tests.infra.program_run import DEPLOYMENT, run_program
 from tests.members.bucket_proxy import bucket_proxy, with_object_lock, without_checksums
 
+pytestmark = pytest.mark.slow
+
 KMS_KEY = "arn:aws:kms:eu-central-1:111122223333:key/0a1b2c3d-0000-4000-8000-0a1b2c3d4e5f"
 SNAPSHOT = f"snapshots/E000001-R{1:020}-C{1:016x}-20300101T000000Z-00/a/b.db"
 WEB_PAGE = b"<html><body>Sign in</body></html>"

@@ -17,6 +17,8 @@ from tests.docs.capacity_rule import bytes_per_entry
 from tests.members.cluster import TIMEOUT
 from tests.members.load import running_replicas
 
+pytestmark = pytest.mark.slow
+
 INCREMENTS = 1000
 
 # The rule adds an hour of increments. Keys that have expired take up to half of it, and the rest is for the ten minutes

@@ -24,10 +24,13 @@ ORDERS = 100
 PYTHON, BASH, NODE = (sys.executable, "-c"), ("bash", "-euo", "pipefail", "-c"), ("node", "--input-type=module", "-e")
 NO_WAITING = {PYTHON: "import time; time.sleep = lambda _: None", BASH: "sleep() { :; }", NODE: ""}
 
-pytestmark = pytest.mark.skipif(
-    not all(map(shutil.which, ["curl", "node", "uuidgen"])),
-    reason="install curl, Node.js and uuidgen, or run `make promtool` as root",
-)
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(
+        not all(map(shutil.which, ["curl", "node", "uuidgen"])),
+        reason="install curl, Node.js and uuidgen, or run `make promtool` as root",
+    ),
+]
 
 
 @dataclass(frozen=True)

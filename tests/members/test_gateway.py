@@ -41,10 +41,13 @@ RECIPES = {
     "JavaScript": (NODE, "", r"\d+"),
 }
 
-pytestmark = pytest.mark.skipif(
-    not all(map(shutil.which, ["curl", "node", "uuidgen"])),
-    reason="install curl, Node.js and uuidgen, or run `make promtool` as root",
-)
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(
+        not all(map(shutil.which, ["curl", "node", "uuidgen"])),
+        reason="install curl, Node.js and uuidgen, or run `make promtool` as root",
+    ),
+]
 
 
 @pytest.fixture(scope="module")

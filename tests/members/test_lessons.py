@@ -16,6 +16,8 @@ from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.local_run import running
 from tests.ports import unused_port, unused_ports
 
+pytestmark = pytest.mark.slow
+
 PAGE = ROOT / "docs" / "from-a-simple-counter.md"
 
 # Matches the message that a non-interactive bash prints for a killed job. The reader's interactive bash prints a

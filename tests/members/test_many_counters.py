@@ -26,6 +26,8 @@ from tests.members.load import running_replicas
 from tools import etcd_programs
 from tools.waiting import wait_for
 
+pytestmark = pytest.mark.slow
+
 NAMES = [f"user-{number:05}" for number in range(12_000)]
 
 

@@ -29,6 +29,8 @@ from tests.members.proxy import Proxy
 from tests.members.replica_process import replica_process
 from tests.ports import unused_port
 
+pytestmark = pytest.mark.slow
+
 PYTHON_RECIPES = ["No gaps", "A series for each year", "Sell 500 tickets", "Continue an old count"]
 TOKEN = "token-of-the-shop"
 

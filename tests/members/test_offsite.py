@@ -29,6 +29,8 @@ from tests.members.cluster import TIMEOUT, wait_until
 from tests.monitoring.promtool import alert_errors
 from tests.ports import unused_ports
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def objects(garage):

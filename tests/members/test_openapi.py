@@ -3,7 +3,11 @@
 import subprocess
 import sys
 
+import pytest
+
 from tests.members.replica_process import replica_process
+
+pytestmark = pytest.mark.slow
 
 TIMEOUT = 600.0
 

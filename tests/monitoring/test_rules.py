@@ -7,6 +7,7 @@ import json
 import re
 from pathlib import Path
 
+import pytest
 import yaml
 from prometheus_client import CollectorRegistry, generate_latest
 
@@ -38,6 +39,7 @@ def test_prometheus_accepts_rules():
 
 
 @needs_promtool
+@pytest.mark.slow
 def test_alerts_fire_exactly_when_expected():
     assert promtool_errors("test", "rules", str(ALERT_TESTS)) == ""
 
@@ -48,6 +50,7 @@ def in_cluster(cluster, entries, field):
 
 
 @needs_promtool
+@pytest.mark.slow
 def test_healthy_second_cluster_changes_no_alert(tmp_path):
     staging = in_cluster("staging", yaml.safe_load(HEALTHY_SERIES.read_text()), "series")
     suite = yaml.safe_load(ALERT_TESTS.read_text()) | {"rule_files": [str(RULES)]}

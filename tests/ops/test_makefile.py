@@ -87,6 +87,7 @@ def test_incomplete_virtual_environment_is_deleted(tmp_path, install):
     assert not (tmp_path / ".venv/bin/python").exists()
 
 
+@pytest.mark.slow
 def test_virtual_environment_without_python_is_recreated(tmp_path):
     """`brew upgrade` deletes the previous Python."""
     python = tmp_path / ".venv/bin/python"
@@ -99,6 +100,7 @@ def test_virtual_environment_without_python_is_recreated(tmp_path):
 
 
 @pytest.mark.parametrize("change", ["moved", "upgraded"])
+@pytest.mark.slow
 def test_outdated_virtual_environment_is_recreated(tmp_path, change):
     def is_current(folder):
         return subprocess.run(["make", "--question", ".venv/bin/python"], cwd=folder).returncode == 0
@@ -157,6 +159,7 @@ def test_other_variables_pass_and_stdout_stays_empty(tmp_path, command):
     assert "ops." in (tmp_path / "words").read_text()
 
 
+@pytest.mark.slow
 def test_pip_config_for_user_installs_is_overridden(tmp_path):
     link_makefile(tmp_path)
     (tmp_path / "app").mkdir()

@@ -84,6 +84,7 @@ def test_failed_build_leaves_no_folder(module, monkeypatch):
 @pytest.mark.skipif(
     find_installed("go", "version", go_compiler.MIN_VERSION) is None, reason="there is no Go on PATH; install one"
 )
+@pytest.mark.slow
 def test_settings_of_other_projects_are_ignored(module, monkeypatch, tmp_path):
     (module.source / "go.mod").write_text("module example\n")
     (module.source / "go.sum").write_text("")

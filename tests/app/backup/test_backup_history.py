@@ -39,6 +39,7 @@ def choose(rng, weights):
 
 
 @pytest.mark.parametrize("began_from_file", [False, True])
+@pytest.mark.slow
 def test_single_deployment_never_reports_another_history(tmp_path, began_from_file):
     for seed in SEEDS:
         rng, bucket, events = random.Random(seed), InMemoryBucket(), []
@@ -58,6 +59,7 @@ def test_single_deployment_never_reports_another_history(tmp_path, began_from_fi
             assert not deployment.status["has_other_history"], f"seed {seed}: {events}"
 
 
+@pytest.mark.slow
 def test_later_data_are_never_adopted_without_merge(tmp_path):
     operations = {"toggle_bucket": 1, "deploy": 0.5, "rehearse": 1, "promote": 2, "merge": 2}
     merges = 0

@@ -15,6 +15,7 @@ def test_no_schedule_violates_an_invariant():
 
 
 @pytest.mark.parametrize("rule", FOUND_AT_RANDOM)
+@pytest.mark.slow
 def test_leaving_out_any_rule_breaks_an_invariant(rule):
     """This test takes minutes if a change to the simulation has made the seeds in KNOWN_SCHEDULES obsolete."""
     schedule, _ = find_violation(rule)

@@ -35,6 +35,7 @@ def test_everybody_is_admitted_until_capacity_is_used_up(clock):
     assert admitted(room_with(SIZE), clock, 10, fast=1000) == {"fast": 10_000}
 
 
+@pytest.mark.slow
 def test_only_slow_client_keeps_using_the_reserve(clock):
     assert admitted(room_with(SIZE + 1), clock, 3600, fast=1000, slow=1) == {"fast": 600, "slow": 3600}
 

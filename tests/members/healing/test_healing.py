@@ -41,9 +41,10 @@ _ALWAYS = (
 @pytest.mark.parametrize(
     "scenario", [*_ALWAYS, *(pytest.param(name, marks=pytest.mark.long) for name in SCENARIOS if name not in _ALWAYS)]
 )
+@pytest.mark.slow
 def test_deployment_heals_by_itself(scenario, programs, request):
     if os.geteuid() != 0 or shutil.which("ip") is None:
-        pytest.skip("run `make members` as root, with iproute2 installed")
+        pytest.skip("run `make slow` as root, with iproute2 installed")
     if scenario in ("taken_bucket", "dashboard") and shutil.which("promtool") is None:
         pytest.skip("install promtool, or run `make promtool` as root")
     etcd_programs.build(PREVIOUS_ETCD_MODULE)  # the isolated process below has no network to download it

@@ -54,6 +54,7 @@ def test_random_schedules_count_exactly(part):
 
 
 @pytest.mark.parametrize("rule", QUICKLY_DETECTED_RULES)
+@pytest.mark.slow
 def test_model_notices_a_missing_rule(rule):
     with RULES[rule](), pytest.raises(ViolationError):  # noqa: PT012
         for number in range(2000):
