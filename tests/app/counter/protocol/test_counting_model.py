@@ -1,4 +1,4 @@
-"""Runs the real protocol code in random schedules. `make model` runs many more, and also removes each rule in turn."""
+"""Runs the real protocol code in random schedules. `make model` runs many more, and tries all mutations."""
 
 import contextlib
 import logging
