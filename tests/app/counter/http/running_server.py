@@ -20,11 +20,14 @@ from counter.metrics import Metrics
 from service.sockets import listen
 from tests.waiting import TIMEOUT, wait_until
 
+# Keeps a server's trigger from being closed while another thread pulls it.
+TRIGGER_LOCK = threading.Lock()
+
 
 def close_waitress(waitress):
     """Close the files of a ThreadlessServer that is not running."""
-    waitress._is_awake = True  # so that work that ends later doesn't write to the closed trigger
-    wasyncore.close_all(waitress._map)
+    with TRIGGER_LOCK:
+        wasyncore.close_all(waitress._map)
     waitress._selector.close()
 
 
