@@ -27,10 +27,10 @@ def closed_triggers_are_ignored(monkeypatch):
     """A replica's threads outlive a test's server, and may still try to wake it."""
     pull = trigger.pull_trigger
 
-    def pull_if_open(self):
+    def pull_if_open(self, thunk=None):
         with TRIGGER_LOCK:
             if not self._closed:
-                pull(self)
+                pull(self, thunk)
 
     monkeypatch.setattr(trigger, "pull_trigger", pull_if_open)
 
