@@ -1,4 +1,5 @@
 import asyncio
+import errno
 import socket
 import ssl
 from concurrent.futures import Future
@@ -45,8 +46,10 @@ def behind_proxy(identity):
         with FakeHttpServer({"GET /a": Answer(b"the answer")}) as server:
             try:
                 address = start_tls_proxy(identity, POD_IP, server.port, ("root", "controller"))
-            except OSError:
-                continue  # another test uses this port at POD_IP
+            except OSError as error:
+                if error.errno == errno.EADDRINUSE:  # another test uses this port at POD_IP
+                    continue
+                raise
             assert address == "127.0.0.1"
             yield server
             return
