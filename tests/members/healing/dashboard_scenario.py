@@ -48,7 +48,7 @@ def dashboard(deployment, _rng):
             wait_until(lambda: _increment(url) == 429, "the capacity is used up")
             # The members' sizes differ by a few pages, so add old revisions until each of them is above the capacity.
             wait_until(
-                lambda: requests.post(f"{url}/increment", timeout=TIMEOUT).ok and _value("Capacity used") > 1.3,
+                lambda: requests.post(f"{url}/increment", timeout=TIMEOUT).ok and (_value("Capacity used") or 0) > 1.3,
                 "the capacity is well exceeded",
             )
             _expect_bad_tiles("full", {"Capacity used": "red"})
