@@ -278,21 +278,47 @@ def changed_total(deployment, rng):
     """The total changes on the leader's disk, and a healthy member restarts. Only the leader is replaced."""
     kubernetes, member_ids = deployment.kubernetes, [member_id_of(member) for member in range(3)]
     with counting():
-        wait_until(lambda: total_of(ENDPOINTS) > 50, "the total is large enough to be lowered")
-        wrong, *healthy = sorted(range(3), key=lambda member: not is_leader(member))
-        with kubernetes.paused(*healthy):  # without a quorum, the leader can't count
-            time.sleep(0.3)  # etcd writes new data to its database ten times a second
-            lower_total(database_in(kubernetes.pods[wrong].data_dir))
+        wrong, *healthy = _lower_total_on_leader(kubernetes)
         kubernetes.kill(healthy[0])
         wait_until_healthy(deployment)
         started_at = time.monotonic()
-        with MemberClient(ENDPOINTS[wrong]) as member:
-            member.compact(member.status().revision)  # as etcd does every five minutes
+        _compact(wrong)
         wait_until(lambda: member_id_of(wrong) not in (0, member_ids[wrong]), "it is replaced")
         wait_until_healthy(deployment)
         print(f"etcd-{wrong}: replaced {time.monotonic() - started_at:.1f} s after a compaction")
         assert [member for member in range(3) if member_id_of(member) != member_ids[member]] == [wrong]
         assert_equal_data()
+
+
+def changed_total_without_majority(deployment, rng):
+    """The total changes on the leader's disk, and a healthy member misses etcd's check. Counting waits for it."""
+    kubernetes, member_ids = deployment.kubernetes, [member_id_of(member) for member in range(3)]
+    with counting() as clients:
+        wrong, missing, _ = _lower_total_on_leader(kubernetes)
+        kubernetes.lose_node(missing, keeps_volume=True)
+        _compact(wrong)
+        wait_until(lambda: "no majority" in deployment.controller_message(), "the controller reports the alarm")
+        kubernetes.return_node(missing)
+        print(f"etcd-{missing} is back: counts after {clients.wait_for_progress('it counts'):.1f} s")
+        wait_until_healthy(deployment)
+        assert [member for member in range(3) if member_id_of(member) != member_ids[member]] == [wrong]
+        assert_equal_data()
+
+
+def _lower_total_on_leader(kubernetes):
+    """Lower the total on the leader's disk. Return all members, with the leader first."""
+    wait_until(lambda: total_of(ENDPOINTS) > 50, "the total is large enough to be lowered")
+    leader, *followers = sorted(range(3), key=lambda member: not is_leader(member))
+    with kubernetes.paused(*followers):  # without a quorum, the leader can't count
+        time.sleep(0.3)  # etcd writes new data to its database ten times a second
+        lower_total(database_in(kubernetes.pods[leader].data_dir))
+    return leader, *followers
+
+
+def _compact(member):
+    """Compact the data now, which etcd otherwise does every five minutes."""
+    with MemberClient(ENDPOINTS[member]) as etcd:
+        etcd.compact(etcd.status().revision)
 
 
 def full_volumes(deployment, rng):
@@ -503,6 +529,7 @@ SCENARIOS = {
         late_member,
         damaged_data,
         changed_total,
+        changed_total_without_majority,
         full_volumes,
         full_database,
         full_database_grows,
