@@ -116,7 +116,7 @@ def counting(system, title, *, may_fail=False):
     assert may_fail or not failures, failures
 
 
-PREVIOUS_RELEASE = "3a01e8cb"  # 1.6.0
+PREVIOUS_RELEASE = "f969befe"  # 1.7.0
 
 
 CONNECT = """
