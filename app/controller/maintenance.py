@@ -5,6 +5,7 @@ import threading
 import time
 from contextlib import suppress
 
+from controller.corruption import HashComparison
 from controller.facts import Facts, QuorumFacts
 from controller.members import Members
 from controller.metrics import Metrics
@@ -27,6 +28,7 @@ class Maintenance:
     def __init__(self, members: Members, metrics: Metrics) -> None:
         self._members = members
         self._metrics = metrics
+        self._hash_comparison = HashComparison(members)
         self._thread: threading.Thread | None = None
         self._last_free_space_run = 0.0
         self._cluster_with_users = 0  # the ID of the last cluster in which users were set up
@@ -43,11 +45,12 @@ class Maintenance:
                 self._cluster_with_users = quorum.cluster_id
             unlisted_ids = quorum.corrupt - {listed.id for listed in quorum.listed_members}
             # An alarm blocks all writes, so clear it once its member has been removed. An alarm with the member ID 0
-            # names no member. It stays until another alarm names a member, and that member has been removed.
+            # names no member. It goes with an alarm that names one, or `HashComparison` clears it.
             for member_id in sorted(unlisted_ids) if unlisted_ids != {0} else ():
                 client.disarm("CORRUPT", member_id)
         except EtcdError as error:
             _log.warning("can't set up users or clear alarms on %s, will retry: %s", member_name(leader), error)
+        self._hash_comparison.run(facts)
         if quorum.no_space and time.monotonic() - self._last_free_space_run > _FREE_SPACE_INTERVAL:
             self._thread = threading.Thread(
                 target=self._free_space, args=(quorum, facts), name="free-space", daemon=True

@@ -105,6 +105,8 @@ def _step_for_listed(
         return Join(quorum.epoch, join_members) if join_members else None
     if member_facts is not None and member_facts.has_volume and not has_data:
         return DeletePod(member, member_facts.pod_uid)  # the new pod will ask the controller for an order
+    if quorum.corrupt == {0}:
+        return None  # a learner may have copied the damaged data, and as a voter it would give them a majority
     # etcd promotes a learner whose log has caught up, even if the learner has died since. A dead member that counts as
     # a voter could cost the quorum.
     return Promote(listed.id) if listed.is_healthy and not listed.is_voter else None
@@ -178,7 +180,8 @@ def _problems(record: Record, facts: Facts, quorum: QuorumFacts) -> Iterator[str
     if quorum.corrupt == {0}:
         yield (
             "the members' data differs (alarm CORRUPT), and there is no majority to identify the corrupt member. "
-            "Bring back any missing members. If no member is missing, run `ha-counter restore latest`"
+            "Bring back any missing members. If no member is missing, or its volume is lost, run "
+            "`ha-counter restore latest`"
         )
     elif quorum.corrupt:
         yield "a member's data differs from the majority's (alarm CORRUPT), so the controller is replacing that member"

@@ -3,7 +3,7 @@
 import threading
 from collections.abc import Iterator
 from contextlib import suppress
-from typing import Any, Self
+from typing import Any, NamedTuple, Self
 
 from aetcd import rpc
 
@@ -16,8 +16,19 @@ from etcd.status import Status, parse_status
 from etcd.watch import ALL_KEYS, KeyRange, Watch
 from service.epochs import FIRST_EPOCH, Epoch, new_count_epoch
 
-# Timeout, in seconds, for slow calls: snapshots, scans, defragmentation and compaction.
+# Timeout, in seconds, for slow calls: snapshots, scans, hashes, defragmentation and compaction.
 _LONG_TIMEOUT = 600.0
+
+
+class DataHash(NamedTuple):
+    """The hash of a member's keys, and the range of revisions that it covers."""
+
+    value: int
+    compacted_revision: int
+    revision: int
+
+    def is_comparable_to(self, other: "DataHash") -> bool:
+        return (self.compacted_revision, self.revision) == (other.compacted_revision, other.revision)
 
 
 class MemberClient:
@@ -162,6 +173,20 @@ class MemberClient:
         with translate_errors():
             for part in self.maintenance.Snapshot(rpc.SnapshotRequest(), timeout=_LONG_TIMEOUT):
                 yield part.blob
+
+    def hash(self, revision: int = 0) -> DataHash:
+        """Return the hash of the member's keys up to a revision, or of all of them. The member reads all keys for that.
+
+        For the revision of a compaction, the member returns the hash that it computed before it deleted the old
+        revisions, unless it has restarted since.
+        """
+        response = self._call(self.maintenance.HashKV, rpc.HashKVRequest(revision=revision), _LONG_TIMEOUT)
+        return DataHash(response.hash, response.compact_revision, revision or response.header.revision)
+
+    def raise_alarm(self, alarm: str, member: int) -> None:
+        """Raise the alarm "NOSPACE" or "CORRUPT" for the member with this ID."""
+        request = rpc.AlarmRequest(action=rpc.AlarmRequest.ACTIVATE, memberID=member, alarm=alarm)
+        self._call(self.maintenance.Alarm, request)
 
     def disarm(self, alarm: str, member: int) -> None:
         """Clear the alarm "NOSPACE" or "CORRUPT" of the member with this ID."""

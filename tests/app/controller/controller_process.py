@@ -6,7 +6,9 @@ from unittest.mock import patch
 
 from greenlet import getcurrent, greenlet
 
+from controller import maintenance
 from controller.observation import MEMBER_TIMEOUT
+from etcd.errors import EtcdUnavailableError
 from member.messages import SetAside, Wait
 
 # Simulated time per controller pass, chosen so that MEMBER_TIMEOUT expires after five passes.
@@ -22,9 +24,48 @@ def patched_rules(rules):
 
     with (
         patch.multiple(rules.controller, decide=decide, Maintenance=rules.maintenance, Observer=rules.observer),
+        patch.object(maintenance, "HashComparison", rules.corruption.HashComparison),
+        patch.object(rules.corruption, "threading", SimpleNamespace(Thread=InlineThread)),
         patch.object(rules.controller._log, "disabled", True),
+        patch.object(rules.corruption._log, "disabled", True),
     ):
         yield
+
+
+class InlineThread:
+    """A thread that does its work in the controller's greenlet, so that schedules can be repeated."""
+
+    def __init__(self, target, **_):
+        self.start, self.is_alive = target, lambda: False
+
+
+class SimulatedClient:
+    """A controller's client for one member."""
+
+    def __init__(self, process, number):
+        self.process, self.world, self.member = process, process.world, process.world.members[number]
+        self.has_hashed = False
+
+    def hash(self, revision=0):
+        self.process.hang()
+        if not (self.member.can_answer() and self.member.is_running):
+            raise EtcdUnavailableError("no answer")
+        self.has_hashed = True
+        return self.member.data_dir.hash(revision)
+
+    def raise_alarm(self, _, member_id):
+        for cluster, _, _ in self.world.quorums():
+            cluster.alarms.add(member_id)
+
+    def disarm(self, _, member_id):
+        for cluster, _, _ in self.world.quorums():
+            if self.has_hashed and cluster.alarms == {member_id}:
+                self.world.check_cleared_alarm(cluster)
+            cluster.alarms.discard(member_id)
+
+    def compact(self, _):
+        for cluster, _, _ in self.world.quorums():
+            cluster.compactions += not cluster.alarms
 
 
 class ControllerProcess(greenlet):
@@ -48,7 +89,7 @@ class ControllerProcess(greenlet):
             has_tls=False,
             observe=lambda _: self.observation.answers,
             change_membership=self.change_membership,
-            client_of=lambda _: world,
+            client_of=lambda number: SimulatedClient(self, number),
         )
         metrics = SimpleNamespace(update=lambda *_: None)
         self.controller = world.rules.controller.Controller(

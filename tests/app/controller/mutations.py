@@ -10,7 +10,7 @@ from unittest.mock import patch
 
 import controller.controller
 import controller.decide
-from controller import bootstrap, maintenance, observation, reconcile, rollout
+from controller import bootstrap, corruption, maintenance, observation, reconcile, rollout
 from controller.decide import decide
 from tests.app.controller import scripts
 from tests.app.controller.explore import explore
@@ -146,6 +146,21 @@ SOURCE_EDITS = {
         "if unlisted_ids != {0} else ()",
         "if False else ()",
     ),
+    "the controller names the member that etcd can't": (
+        corruption,
+        "if damaged := _outvoted(",
+        "if damaged := [] and (",
+    ),
+    "only a majority outvotes a member": (corruption, "2 * votes <= voter_count", "False"),
+    "only hashes of the same revisions are compared": (corruption, "each.is_comparable_to(common) and ", ""),
+    "an alarm is cleared only if all voters agree": (corruption, "elif is_unanimous:", "else:"),
+    "a compaction's hash can show deleted damage": (corruption, "hash(current.compacted_revision)", "hash()"),
+    "a compaction follows a cleared alarm": (corruption, "clients[first].compact(current.revision)", "pass"),
+    "no learner is promoted while the damaged member is unknown": (
+        reconcile,
+        "    if quorum.corrupt == {0}:\n        return None",
+        "    if False:\n        return None",
+    ),
     "an update first replaces members that are down": (rollout, "if down := outdated -", "if down := set() -"),
     "an update replaces one member that is down at a time": (rollout, "if stopping - serving or", "if"),
     "an update replaces one member that serves at a time": (rollout, "if stopping or updated", "if updated"),
@@ -209,6 +224,13 @@ SOURCE_EDITS = {
 SCRIPTS = {
     "etcd's list is changed only if it is still as observed": scripts.late_membership_change,
     "a seed may begin its epoch until its pod is replaced": scripts.late_order_to_begin,
+    "the controller names the member that etcd can't": scripts.restart_before_check,
+    "only a majority outvotes a member": scripts.volume_lost_during_alarm,
+    "only hashes of the same revisions are compared": scripts.lagging_hash,
+    "an alarm is cleared only if all voters agree": scripts.volume_lost_during_alarm,
+    "a compaction's hash can show deleted damage": scripts.late_hash_of_deleted_damage,
+    "a compaction follows a cleared alarm": scripts.restart_after_deleted_damage,
+    "no learner is promoted while the damaged member is unknown": scripts.volume_lost_during_alarm,
 }
 FOUND_AT_RANDOM = [rule for rule in [*FLAGS, *SOURCE_EDITS] if rule not in SCRIPTS]
 
@@ -296,6 +318,8 @@ def rules_without(rule):
         exec(compile(source.replace(original, replacement), module.__file__, "exec"), mutant.__dict__)
     if module is maintenance:
         return Rules(maintenance=mutant.Maintenance)
+    if module is corruption:
+        return Rules(corruption=mutant)
     if module is observation:
         return Rules(observer=mutant.Observer)
     if module is controller.decide:

@@ -6,7 +6,7 @@ from contextlib import closing
 
 from controller.record import RequestKind
 from tests.app.controller.controller_process import patched_rules
-from tests.app.controller.simulation import EVENTS, World, restore_copies
+from tests.app.controller.simulation import EVENTS, ViolationError, World, restore_copies
 
 
 def run_script(script, rules):
@@ -27,6 +27,19 @@ def _run_until(process, is_done):
             return
         process.switch()
     raise AssertionError("the controller does not do what the script expects")
+
+
+def _run_for_a_while(world, controller):
+    for _ in range(80):
+        for _ in range(5):
+            controller.switch()
+        world.advance()
+
+
+def _settle(world, controller):
+    _run_for_a_while(world, controller)
+    if not world.is_settled():
+        raise ViolationError("the cluster does not recover without help")
 
 
 def late_membership_change(world, late, other):
@@ -53,17 +66,84 @@ def late_order_to_begin(world, late, other):
 
 def old_copy_after_corruption(world, controller, _):
     """etcd-2 is corrupt and is replaced. Later, etcd-1's volume is restored from an old copy, so it is replaced too."""
-
-    def settle():
-        for _ in range(80):
-            for _ in range(5):
-                controller.switch()
-            world.advance()
-        assert world.is_settled()
-
     world.run_event("count")
     EVENTS["corrupt a value"](world, world.members[2])
     assert world.corrupt_member == 2
-    settle()
+    _settle(world, controller)
     restore_copies(world, {world.members[1]: world.members[1].copy_volume()})
-    settle()
+    _settle(world, controller)
+
+
+def _miss_check(world, controller, *, is_deleted=False):
+    """Damage the leader of three members, and have a follower miss etcd's check. Return the cluster and both members.
+
+    With `is_deleted`, the damage is in an old revision, which the compaction deletes.
+    """
+    world.members_wanted = 3
+    _settle(world, controller)
+    world.run_event("count")
+    [(cluster, leader, data_dirs)] = world.quorums()
+    damaged, missing, _ = sorted(world.members[:3], key=lambda member: member.data_dir is not leader)
+    cluster.compactions += 1
+    for data_dir in data_dirs:
+        cluster.replicate(leader, data_dir)
+    world.corrupt_member = damaged.number
+    leader.corruption, leader.deleted_corruption = (0, 1) if is_deleted else (1, 0)
+    cluster.compare_hashes(leader, [each for each in data_dirs if each is not missing.data_dir])
+    assert cluster.alarms == {0}
+    return cluster, damaged, missing
+
+
+def _restart(member):
+    member.restart_container()
+    member.start_etcd()
+
+
+def restart_before_check(world, controller, _):
+    """The follower has restarted, and so has no hash for any later check. Only the leader is replaced."""
+    _, _, missing = _miss_check(world, controller)
+    _restart(missing)
+    _settle(world, controller)
+
+
+def restart_after_deleted_damage(world, controller, _):
+    """As above, but the damaged revision is deleted. No member is replaced, and etcd raises no further alarm."""
+    cluster, _, missing = _miss_check(world, controller, is_deleted=True)
+    voters = cluster.voters()
+    _restart(missing)
+    _run_until(controller, lambda: not cluster.alarms)
+    world.advance()
+    if not world.is_settled() or cluster.voters() != voters:
+        raise ViolationError("the deleted damage still disturbs the cluster")
+
+
+def late_hash_of_deleted_damage(world, controller, _):
+    """The damaged revision is deleted, but the follower has its hash after all. No check of etcd's is needed."""
+    cluster, damaged, _ = _miss_check(world, controller, is_deleted=True)
+    damaged_id = damaged.data_dir.member_id
+    _run_until(controller, lambda: cluster.alarms != {0})
+    if damaged_id not in cluster.alarms:
+        raise ViolationError("an alarm is cleared while the member with the damaged disk votes")
+
+
+def lagging_hash(world, controller, _):
+    """With five members, a healthy one is at another revision when it is hashed. It is not taken for a damaged one."""
+    world.run_event("count")
+    [(cluster, leader, data_dirs)] = world.quorums()
+    for data_dir in data_dirs:
+        cluster.replicate(leader, data_dir)
+    EVENTS["corrupt a value"](world, world.members[2])
+    world.members[1].data_dir.revision -= 1
+    cluster.alarms.add(0)
+    _run_until(controller, lambda: cluster.alarms != {0})
+    _settle(world, controller)
+
+
+def volume_lost_during_alarm(world, controller, _):
+    """The follower's volume is lost, and its successor copies the leader's damage. The alarm stays."""
+    cluster, _, missing = _miss_check(world, controller)
+    world.corrupt_member = None
+    missing.lose_volume()
+    _run_for_a_while(world, controller)
+    if cluster.alarms != {0}:
+        raise ViolationError("the controller acts although no majority shows whose data are wrong")

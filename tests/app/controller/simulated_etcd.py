@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 
 from controller.decision import Add, Promote, Remove
 from controller.facts import ListedMember
+from etcd.member import DataHash
 
 
 @dataclass(eq=False)
@@ -24,6 +25,14 @@ class DataDir:
     corruption: int = 0  # identifies a silently corrupted value on the disk, or is 0 if there is none
     last_compaction: int = 0
     hashed_compaction: int = 0  # the last compaction whose hash etcd knows; 0 after a restart
+    deleted_corruption: int = 0  # a corrupted value in an old revision, which only the last compaction's hash shows
+
+    def hash(self, revision=0):
+        """Return the hash of the current data, or up to the last compaction. Compactions stand for their revisions."""
+        if revision and revision == self.hashed_compaction:
+            return DataHash(hash((revision, self.corruption, self.deleted_corruption)), revision - 1, revision)
+        covered = self.last_compaction, revision or self.revision
+        return DataHash(hash((covered, self.corruption)), *covered)
 
 
 @dataclass(eq=False)
@@ -64,11 +73,12 @@ class Cluster:
         data_dir.revision = self.match_revisions[data_dir.member_id] = leader.revision
         if data_dir.last_compaction < self.compactions:
             data_dir.last_compaction = data_dir.hashed_compaction = self.compactions
+            data_dir.deleted_corruption = 0
 
     def compare_hashes(self, leader, data_dirs):
         """Raise an alarm for members whose hashes differ from the majority's (CompactHashCheck)."""
         hashes = {
-            each.member_id: each.corruption
+            each.member_id: each.hash(leader.hashed_compaction)
             for each in data_dirs
             if leader.hashed_compaction and each.hashed_compaction == leader.hashed_compaction
         }

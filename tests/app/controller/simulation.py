@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from itertools import count
 from typing import NamedTuple
 
-from controller import controller
+from controller import controller, corruption
 from controller.cluster_id import cluster_id
 from controller.decide import decide
 from controller.decision import DeleteClaim, DeletePod, Promote, Remove, Scale
@@ -58,6 +58,7 @@ class Rules(NamedTuple):
     decide: object = decide
     maintenance: object = Maintenance
     observer: object = Observer
+    corruption: object = corruption
     compares_when_writing: bool = True
     compares_lists: bool = True
     activates_when_complete: bool = True
@@ -302,6 +303,11 @@ class World:
                     cluster.epoch, cluster.id, listed_members, leader.member_id, frozenset(cluster.alarms)
                 )
                 statuses = {each.member: Status(each.id, cluster.id, leader.member_id, 0) for each in current_list}
+                for member in self.members:
+                    if member.can_answer() and member.data_dir in data_dirs and member.number in statuses:
+                        statuses[member.number] = replace(
+                            statuses[member.number], revision=member.data_dir.revision, corrupt=quorum.corrupt
+                        )
         answering = [
             member
             for member in self.members
@@ -411,10 +417,6 @@ class World:
             return new_list is not None
         return False
 
-    def disarm(self, _, member_id):
-        for cluster, _, _ in self.quorums():
-            cluster.alarms.discard(member_id)
-
     # Called by launchers
 
     def join(self, member, order):
@@ -440,6 +442,12 @@ class World:
                 pass  # a scale-down, which a controller that hangs may apply after the size has been raised again
             case Remove(member_id) if self.corrupt_member not in (None, listed_by_id[member_id].member):
                 raise ViolationError("a member with correct data is replaced, and not the one with wrong data")
+
+    def check_cleared_alarm(self, cluster):
+        """Check that the members count on the same data after the controller's comparison has cleared an alarm."""
+        voters = [self.members[number].data_dir for number in cluster.voters().values()]
+        if self.corrupt_member is not None and len({each.corruption for each in voters if each}) > 1:
+            raise ViolationError("an alarm is cleared while a member with wrong data votes")
 
     def check_update(self, decision, facts):
         """Check the controller's choice of a member to update.
@@ -692,8 +700,10 @@ class World:
         """Return why the cluster needs a manual request for a restore, or "" if it must recover without one."""
         if not self.quorums() and any(member.data_dir and member.data_dir.is_unusable for member in self.members):
             return "data are damaged"
-        if any(cluster.alarms == {0} for cluster, _, _ in self.quorums()):
-            return "no majority shows whose data are wrong"
+        for cluster, _, data_dirs in self.quorums():
+            versions = Counter(each.corruption for each in data_dirs if each.member_id in cluster.voters())
+            if cluster.alarms == {0} and max(versions.values()) <= max(1, len(cluster.voters()) // 2):
+                return "no majority shows whose data are wrong"
         if self.record.open_request and self.record.open_request.kind is RequestKind.SNAPSHOT:
             return "the requested snapshot is lost"
         if not self.record.voters:

@@ -1,5 +1,6 @@
 """The controller's etcd maintenance: setting up users, and clearing alarms that would block writes permanently."""
 
+import threading
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -10,7 +11,9 @@ from controller.facts import Facts, KubernetesFacts, ListedMember, QuorumFacts
 from controller.maintenance import Maintenance
 from controller.metrics import Metrics
 from etcd.errors import CompactedError
+from etcd.member import DataHash
 from etcd.status import Sizes, Status
+from tests.waiting import TIMEOUT
 
 QUORUM = QuorumFacts(1, 7, (ListedMember(100, 0), ListedMember(101, 1)), leader_id=100)
 QUOTA = 1000
@@ -100,3 +103,39 @@ def test_each_new_cluster_gets_users_and_auth():
         maintenance.run(Facts({}, KubernetesFacts(3, 3), quorum, statuses={0: member.status()}))
         assert member.auth.is_enabled
         assert member.auth.roles["counter"] == "counter", "counters must not get the role root"
+
+
+class HashingMember(FakeMember):
+    """A fake member with an alarm that names nobody. Its hash takes until `may_answer` is set."""
+
+    def __init__(self, id_):
+        super().__init__(id_, 300)
+        self.may_answer, self.hashes = threading.Event(), 0
+
+    def status(self):
+        return replace(super().status(), corrupt=frozenset({0}))
+
+    def hash(self):
+        self.hashes += 1
+        assert self.may_answer.wait(TIMEOUT)
+        return DataHash(self.id, 5, 9)
+
+
+def test_slow_hash_blocks_nothing_and_runs_once():
+    members = HashingMember(100), HashingMember(101)
+    maintenance = Maintenance(SimpleNamespace(has_tls=False, client_of=members.__getitem__), Metrics())
+    statuses = {number: member.status() for number, member in enumerate(members)}
+
+    def run_with(*alarms):
+        quorum = replace(QUORUM, corrupt=frozenset(alarms))
+        maintenance.run(Facts({}, KubernetesFacts(3, 3), quorum, statuses=statuses))
+
+    for alarms in ({0}, {0}, {0, 109}):
+        run_with(*alarms)
+    assert members[0].disarmed == [("CORRUPT", 0), ("CORRUPT", 109)], "other alarms are still cleared"
+    for member in members:
+        member.may_answer.set()
+    maintenance._hash_comparison._thread.join(TIMEOUT)
+    run_with(0)
+    maintenance._hash_comparison._thread.join(TIMEOUT)
+    assert [member.hashes for member in members] == [1, 1], "the same data would have the same hashes again"

@@ -17,7 +17,6 @@ from unittest.mock import patch
 
 from aetcd import rpc
 
-from chaos.damage import lower_total
 from chaos.history import longest_gap
 from controller.facts import PREVIOUS_ETCD
 from controller.record import Record, RequestKind
@@ -26,6 +25,7 @@ from etcd.member import MemberClient
 from member.data_dir import database_in
 from tests.members.cluster import wait_until
 from tests.members.healing.bucket_scenarios import BUCKET_SCENARIOS
+from tests.members.healing.corruption_scenarios import CORRUPTION_SCENARIOS
 from tests.members.healing.dashboard_scenario import dashboard
 from tests.members.healing.deployment import PROGRAMS, VOLUME_SIZE, Deployment, isolate
 from tests.members.healing.join_scenarios import join_under_load, joins
@@ -40,7 +40,6 @@ from tests.members.healing.steps import (
     epoch_of,
     fill_volume,
     has_leader,
-    is_leader,
     is_running,
     lose_all_data,
     lose_volumes,
@@ -274,53 +273,6 @@ def _damage_database(folder):
         file.write(bytes(2 * 4096))
 
 
-def changed_total(deployment, rng):
-    """The total changes on the leader's disk, and a healthy member restarts. Only the leader is replaced."""
-    kubernetes, member_ids = deployment.kubernetes, [member_id_of(member) for member in range(3)]
-    with counting():
-        wrong, *healthy = _lower_total_on_leader(kubernetes)
-        kubernetes.kill(healthy[0])
-        wait_until_healthy(deployment)
-        started_at = time.monotonic()
-        _compact(wrong)
-        wait_until(lambda: member_id_of(wrong) not in (0, member_ids[wrong]), "it is replaced")
-        wait_until_healthy(deployment)
-        print(f"etcd-{wrong}: replaced {time.monotonic() - started_at:.1f} s after a compaction")
-        assert [member for member in range(3) if member_id_of(member) != member_ids[member]] == [wrong]
-        assert_equal_data()
-
-
-def changed_total_without_majority(deployment, rng):
-    """The total changes on the leader's disk, and a healthy member misses etcd's check. Counting waits for it."""
-    kubernetes, member_ids = deployment.kubernetes, [member_id_of(member) for member in range(3)]
-    with counting() as clients:
-        wrong, missing, _ = _lower_total_on_leader(kubernetes)
-        kubernetes.lose_node(missing, keeps_volume=True)
-        _compact(wrong)
-        wait_until(lambda: "no majority" in deployment.controller_message(), "the controller reports the alarm")
-        kubernetes.return_node(missing)
-        print(f"etcd-{missing} is back: counts after {clients.wait_for_progress('it counts'):.1f} s")
-        wait_until_healthy(deployment)
-        assert [member for member in range(3) if member_id_of(member) != member_ids[member]] == [wrong]
-        assert_equal_data()
-
-
-def _lower_total_on_leader(kubernetes):
-    """Lower the total on the leader's disk. Return all members, with the leader first."""
-    wait_until(lambda: total_of(ENDPOINTS) > 50, "the total is large enough to be lowered")
-    leader, *followers = sorted(range(3), key=lambda member: not is_leader(member))
-    with kubernetes.paused(*followers):  # without a quorum, the leader can't count
-        time.sleep(0.3)  # etcd writes new data to its database ten times a second
-        lower_total(database_in(kubernetes.pods[leader].data_dir))
-    return leader, *followers
-
-
-def _compact(member):
-    """Compact the data now, which etcd otherwise does every five minutes."""
-    with MemberClient(ENDPOINTS[member]) as etcd:
-        etcd.compact(etcd.status().revision)
-
-
 def full_volumes(deployment, rng):
     """The volumes of a quorum are full. Counting stops until there is space again, and no data are dropped."""
     kubernetes, members = deployment.kubernetes, rng.sample(range(3), 2)
@@ -528,8 +480,6 @@ SCENARIOS = {
         lost_node,
         late_member,
         damaged_data,
-        changed_total,
-        changed_total_without_majority,
         full_volumes,
         full_database,
         full_database_grows,
@@ -540,6 +490,7 @@ SCENARIOS = {
         undone_update,
         undone_update_without_member,
         dashboard,
+        *CORRUPTION_SCENARIOS,
         *SPACE_SCENARIOS,
         *BUCKET_SCENARIOS,
     )

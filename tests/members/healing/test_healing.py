@@ -26,6 +26,8 @@ _ALWAYS = (
     "lost_deployment",
     "restored_volumes",
     "changed_total",
+    "restart_before_check",
+    "restart_after_deleted_damage",
     "changed_etcd_version",
     "full_512_mebibytes",
     "restore_without_space",

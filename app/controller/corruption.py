@@ -1,0 +1,87 @@
+"""The search for the damaged member, after etcd's corruption check has found no majority.
+
+etcd then raises a CORRUPT alarm that names no member. Its check uses the hash of the last compaction, which a member
+forgets when it restarts. The alarm blocks the next compaction, so etcd may never get a majority by itself. But the
+alarm also blocks all writes, so hashes of the members' current data are comparable.
+
+Sources: server/etcdserver/corrupt.go and server/storage/mvcc/hash.go of etcd 3.7.
+"""
+
+import logging
+import threading
+from collections import Counter
+from collections.abc import Mapping
+from contextlib import suppress
+
+from controller.decision import pod_names
+from controller.facts import Facts
+from controller.members import Members
+from etcd.errors import CompactedError, EtcdError
+from etcd.member import DataHash
+from etcd.status import Status
+
+_log = logging.getLogger(__name__)
+
+
+class HashComparison:
+    """Compares the voters' hashes in a thread, because a hash reads all keys. Not thread-safe."""
+
+    def __init__(self, members: Members) -> None:
+        self._members = members
+        self._thread: threading.Thread | None = None
+        self._compared: set[object] = set()  # the voters and revisions that were compared during this alarm
+
+    def run(self, facts: Facts) -> None:
+        """Start a comparison if an alarm names no member, unless one is running or has covered the same data."""
+        if facts.quorum is None or (self._thread is not None and self._thread.is_alive()):
+            return
+        if facts.quorum.corrupt != {0}:
+            self._compared.clear()
+            return
+        voter_ids = {listed.id for listed in facts.quorum.listed_members if listed.is_voter}
+        # A member that does not report the alarm yet is still catching up.
+        voters = {member: each for member, each in facts.statuses.items() if each.member in voter_ids and each.corrupt}
+        compared = (len(voter_ids), frozenset((each.member, each.revision) for each in voters.values()))
+
+        def compare() -> None:
+            try:
+                self._compare(voters, len(voter_ids))
+                self._compared.add(compared)
+            except EtcdError as error:
+                _log.warning("can't compare the members' data, will retry: %s", error)
+
+        if len(voters) > 1 and compared not in self._compared:
+            self._thread = threading.Thread(target=compare, name="compare-hashes", daemon=True)
+            self._thread.start()
+
+    def _compare(self, voters: Mapping[int, Status], voter_count: int) -> None:
+        """Raise an alarm for each damaged member, which the controller then replaces. Clear the alarm if there is none.
+
+        Without a majority, do nothing.
+        """
+        clients = {member: self._members.client_of(member) for member in voters}
+        hashes = {member: client.hash() for member, client in clients.items()}
+        first = min(voters)
+        current = hashes[first]
+        is_unanimous = [*hashes.values()] == [current] * voter_count
+        if is_unanimous:
+            # The compaction has deleted the damaged revision, so only the hashes of that compaction can still show it.
+            hashes = {member: client.hash(current.compacted_revision) for member, client in clients.items()}
+        if damaged := _outvoted(hashes, voter_count):
+            _log.warning("the data of %s differ from the majority's", pod_names(damaged))
+            for member in damaged:
+                clients[first].raise_alarm("CORRUPT", voters[member].member)
+        elif is_unanimous:
+            _log.warning("clearing the alarm CORRUPT, because no damaged data are left: all members have the same hash")
+            clients[first].disarm("CORRUPT", 0)
+            # Otherwise etcd's next check would compare the old hashes, and raise the alarm again.
+            with suppress(CompactedError):
+                clients[first].compact(current.revision)
+
+
+def _outvoted(hashes: Mapping[int, DataHash], voter_count: int) -> set[int]:
+    """Return the members whose hash contradicts a majority of the voters."""
+    [(common, votes)] = Counter(hashes.values()).most_common(1)
+    if 2 * votes <= voter_count:
+        return set()
+    return {member for member, each in hashes.items() if each.is_comparable_to(common) and each != common}
