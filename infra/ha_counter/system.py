@@ -44,7 +44,7 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
             backup = Backup(shared, endpoints, settings["snapshot_claim"] or make_claim(shared))
     controller = Controller(shared, endpoints, backup)
     etcd = EtcdCluster(shared, controller, backup)  # the members' pods and Services
-    monitoring = [Monitoring(shared)] if settings["monitoring"] == "operator" else []
+    monitoring = [Monitoring(shared, etcd.stateful_set)] if settings["monitoring"] == "operator" else []
     # Deploy the replicas after etcd, which they need, so that a failed rollout points to a problem in the replicas.
     # They also depend on the alerts, so that a protected counter keeps its alerts (see `shared.unprotected`).
     counter = Counter(shared, endpoints, after=[etcd.stateful_set, *monitoring])  # the Deployment and its Service

@@ -98,6 +98,14 @@ def test_service_that_others_need_follows_its_pods(run, name):
     assert pods[service.inputs["spec"]["selector"]["app.kubernetes.io/name"]] in service.options.dependencies
 
 
+def test_operator_objects_wait_for_members():
+    resources = config_run("monitoring-operator").resources
+    [members] = [each.urn for each in resources if each.name == "etcd" and each.type.endswith(":StatefulSet")]
+    objects = [each for each in resources if "monitoring.coreos.com" in each.type]
+
+    assert [members in each.options.dependencies for each in objects] == [True, True]
+
+
 def test_members_do_not_depend_on_backup(run):
     resources = {each.urn: each for each in run.resources}
     needed = [run.find("kubernetes:apps/v1:StatefulSet", "etcd")]

@@ -10,9 +10,12 @@ from ha_counter.source import SOURCE
 
 
 class Monitoring(pulumi.ComponentResource):
-    """A PodMonitor and a PrometheusRule. The cluster must have the operator."""
+    """A PodMonitor and a PrometheusRule. The cluster must have the operator.
 
-    def __init__(self, shared: SharedArgs) -> None:
+    Both wait for the members. Otherwise, these rules or another stack's would take a first deployment for an outage.
+    """
+
+    def __init__(self, shared: SharedArgs, members: pulumi.Resource) -> None:
         super().__init__("ha-counter:index:OperatorObjects", "monitoring", None, unprotected(shared.opts))
         specs = {
             "PodMonitor": {
@@ -30,6 +33,6 @@ class Monitoring(pulumi.ComponentResource):
                 kind=kind,
                 metadata=shared.metadata(labels("monitoring", "monitoring"), "ha-counter"),
                 spec=spec,
-                opts=pulumi.ResourceOptions(parent=self),
+                opts=pulumi.ResourceOptions(parent=self, depends_on=[members]),
             )
         self.register_outputs({})
