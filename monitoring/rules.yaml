@@ -97,9 +97,15 @@ groups:
         annotations:
           summary: A counter in {{ $labels.namespace }} can't be incremented, because its total in etcd is not a number.
           runbook: docs/alerts.md#totalinvalid
-      # An increment that ends in an exception has no outcome, so IncrementsFail does not see it.
+      # An increment that ends in an exception has no outcome, so IncrementsFail does not see it. A rate
+      # misses whatever happened before a pod's first scrape, so all errors of a pod that has just started count, too.
       - alert: InternalErrors
-        expr: sum by (cluster, namespace) (rate(counter_http_requests_total{route="/increment", code="500"}[5m])) > 0
+        expr: |-
+          sum by (cluster, namespace) (
+            rate(counter_http_requests_total{route="/increment", code="500"}[5m]) > 0
+            or counter_http_requests_total{route="/increment", code="500"}
+            and on (cluster, namespace, pod) time() - process_start_time_seconds < 5 * 60
+          ) > 0
         labels: {severity: critical}
         annotations:
           summary: Increments in {{ $labels.namespace }} fail with status 500.
@@ -113,7 +119,8 @@ groups:
           summary: No replica in {{ $labels.namespace }} can count.
           runbook: docs/alerts.md#noreplicacounts
       # The next two alerts are warnings, because one mistaken client can fire them. Their `for` is longer than their
-      # window, so that a single mistake fires nothing. Scanners and the status page send requests without a token.
+      # window, so that a single mistake fires nothing. Scanners and the status page send requests without a token, so
+      # only increments without one fire an alert.
       - alert: TokensRefused
         expr: sum by (cluster, namespace, reason) (rate(counter_refusals_total{reason!="no_token"}[10m])) > 0
         for: 12m
@@ -124,7 +131,7 @@ groups:
       - alert: IncrementsInvalid
         expr: |-
           sum by (cluster, namespace, code)
-          (rate(counter_http_requests_total{route="/increment", code=~"400|409|422"}[10m])) > 0
+          (rate(counter_http_requests_total{route="/increment", code=~"400|401|409|422"}[10m])) > 0
         for: 12m
         labels: {severity: warning}
         annotations:
@@ -133,22 +140,23 @@ groups:
 
   - name: ha-counter pods
     rules:
-      # One cluster's targets would hide that another has none. So the alert also looks for clusters that had targets
-      # within the last day.
+      # One deployment's targets would hide that another has none. So the alert looks for namespaces that had targets
+      # within the last day. If there are none at all, it fires without a namespace.
       - alert: NothingWatched
         expr: |-
-          group by (cluster) (last_over_time(up{app_kubernetes_io_part_of="ha-counter", cluster!=""}[1d]))
+          group by (cluster, namespace) (last_over_time(up{app_kubernetes_io_part_of="ha-counter"}[1d]))
           unless
-          group by (cluster) (up{app_kubernetes_io_part_of="ha-counter"})
+          group by (cluster, namespace) (up{app_kubernetes_io_part_of="ha-counter"})
           or on ()
           absent(up{app_kubernetes_io_part_of="ha-counter"})
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: Prometheus has discovered no ha-counter pods, so no other alert can fire.
+          summary: Prometheus finds no ha-counter pods in {{ or $labels.namespace "any namespace" }}.
           runbook: docs/alerts.md#nothingwatched
       # Prometheus has no targets for pods that wait for a node. So this alert looks for workloads that had targets
-      # within the last day. A namespace without any targets was taken down.
+      # within the last day. NothingWatched covers a namespace without any targets. In a first deployment, the members
+      # may wait for minutes before the first epoch begins, and there are no clients yet.
       - alert: WorkloadSilent
         expr: |-
           group by (cluster, namespace, app_kubernetes_io_name)
@@ -157,6 +165,10 @@ groups:
           group by (cluster, namespace, app_kubernetes_io_name) (up{app_kubernetes_io_part_of="ha-counter"} == 1)
           and on (cluster, namespace)
           group by (cluster, namespace) (up{app_kubernetes_io_part_of="ha-counter"})
+          unless on (cluster, namespace) (
+            max by (cluster, namespace) (controller_has_quorum) == 0
+            and max by (cluster, namespace) (max_over_time(controller_epoch[1d])) == 0
+          )
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -207,10 +219,12 @@ groups:
 
   - name: ha-counter etcd
     rules:
-      # The alert uses metrics of the controller and of the members, because either may be down.
+      # The alert uses metrics of the controller and of the members, because either may be down. A first deployment
+      # has no quorum until its first epoch begins.
       - alert: EtcdWithoutLeader
         expr: |-
           max by (cluster, namespace) (controller_has_quorum) == 0
+          unless max by (cluster, namespace) (max_over_time(controller_epoch[1d])) == 0
           or
           max by (cluster, namespace) (etcd_server_has_leader{app_kubernetes_io_part_of="ha-counter"}) == 0
         for: 1m
@@ -218,6 +232,8 @@ groups:
         annotations:
           summary: etcd in {{ $labels.namespace }} has no leader, so nothing is counted.
           runbook: docs/alerts.md#etcdwithoutleader
+      # In the update of a large deployment, all members are healthy only for moments, which scrapes miss but the
+      # controller counts. With the window, a member may be down for about ten minutes.
       - alert: EtcdQuorumAtRisk
         expr: |-
           max by (cluster, namespace) (
@@ -225,7 +241,8 @@ groups:
             and controller_members_wanted > 1
             and controller_has_quorum == 1
           )
-        for: 10m
+          unless sum by (cluster, namespace) (rate(controller_decisions_total{row="all_well"}[4m])) > 0
+        for: 7m
         labels: {severity: critical}
         annotations:
           summary: >-
@@ -324,8 +341,14 @@ groups:
             that it lacks would be lost, too.
           description: *lost_node
           runbook: docs/alerts.md#backuploglags
+      # A restore may find the damage before a new backup service's first scrape.
       - alert: BackupChainBroken
-        expr: sum by (cluster, namespace) (increase(backup_proofs_total{outcome="failed"}[15m])) > 0
+        expr: |-
+          sum by (cluster, namespace) (
+            increase(backup_proofs_total{outcome="failed"}[15m]) > 0
+            or backup_proofs_total{outcome="failed"}
+            and on (cluster, namespace, pod) time() - process_start_time_seconds < 15 * 60
+          ) > 0
         labels: {severity: warning}
         annotations:
           summary: A snapshot in {{ $labels.namespace }} is damaged.

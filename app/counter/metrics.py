@@ -19,6 +19,7 @@ _OUTCOMES = (
     "counter_deleted",
 )
 _REFUSALS = ("no_token", "unknown_token", "not_allowed")
+_ALERTED_STATUSES = ("400", "401", "409", "422", "500")  # of increments, in monitoring/rules.yaml
 _BATCH_SIZE_BUCKETS = (1, 2, 5, 10, 20, 50, 100, 200, 500, 1000)
 
 
@@ -58,8 +59,10 @@ class Metrics:
 
         self._labeled_metrics = labeled_metrics
 
+        # Initialize the series of all alerts to 0, so that an alert notices the first occurrence.
+        for status in _ALERTED_STATUSES:
+            labeled_metrics("/increment", status)
         increments = Counter("counter_increments", "Increments, by outcome.", ["outcome"], registry=registry)
-        # Initialize every outcome to 0, so that alerts notice its first occurrence.
         self._increments = {outcome: increments.labels(outcome) for outcome in _OUTCOMES}
         by_client = Counter(
             "counter_client_increments", "Increments that got a value, by client.", ["client"], registry=registry

@@ -135,6 +135,31 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="InternalErrors"}', value: 1}
+  - name: "InternalErrors, BackupChainBroken: all failures come before a new pod's first scrape"
+    interval: 1m
+    input_series:
+      - *watched
+      - series: counter_http_requests_total{namespace="n", pod="new", route="/increment", code="500"}
+        values: _x30 10x30
+      - {series: 'backup_proofs_total{namespace="n", pod="new", outcome="failed"}', values: _x30 1x30}
+      - {series: 'process_start_time_seconds{namespace="n", pod="new"}', values: _x30 1790x30}
+    promql_expr_test:
+      - eval_time: 31m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="InternalErrors"}', value: 1}
+          - {labels: '{alertname="BackupChainBroken"}', value: 1}
+      - {eval_time: 46m, expr: *firing, exp_samples: []}
+  - name: "InternalErrors: does not fire for an old replica's old errors, when Prometheus begins to scrape it"
+    interval: 1m
+    input_series:
+      - *watched
+      - series: counter_http_requests_total{namespace="n", pod="old", route="/increment", code="500"}
+        values: _x30 10x30
+      - {series: 'process_start_time_seconds{namespace="n", pod="old"}', values: _x30 100x30}
+      - {series: 'process_start_time_seconds{namespace="n", pod="new"}', values: _x30 1790x30}
+    promql_expr_test:
+      - {eval_time: 1h, expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', exp_samples: []}
   - name: "NoReplicaCounts: fires only with the last replica"
     interval: 1m
     input_series:
@@ -169,12 +194,12 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="TokensRefused"}', value: 1}
-  - name: nothing fires for requests without a token, or for tickets that are sold out
+  - name: nothing fires for a status page without a token, or for tickets that are sold out
     interval: 1m
     input_series:
       - *watched
       - {series: 'counter_refusals_total{namespace="n", reason="no_token"}', values: 0+60x60}
-      - {series: 'counter_http_requests_total{namespace="n", route="/increment", code="401"}', values: 0+60x60}
+      - {series: 'counter_http_requests_total{namespace="n", route="/status", code="401"}', values: 0+60x60}
       - {series: 'counter_http_requests_total{namespace="n", route="/increment", code="412"}', values: 0+60x60}
     promql_expr_test:
       - {eval_time: 1h, expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', exp_samples: []}
@@ -183,6 +208,18 @@ tests:
     input_series:
       - *watched
       - {series: 'counter_http_requests_total{namespace="n", route="/increment", code="400"}', values: 0x5 1x24 1+60x30}
+    promql_expr_test:
+      - {eval_time: 30m, expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', exp_samples: []}
+      - eval_time: 45m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="IncrementsInvalid"}', value: 1}
+  - name: "IncrementsInvalid: the gateway's check gets 401 once, and later no token arrives"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_refusals_total{namespace="n", reason="no_token"}', values: 0x5 1x24 1+60x30}
+      - {series: 'counter_http_requests_total{namespace="n", route="/increment", code="401"}', values: 0x5 1x24 1+60x30}
     promql_expr_test:
       - {eval_time: 30m, expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', exp_samples: []}
       - eval_time: 45m
@@ -213,15 +250,51 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="WorkloadSilent"}', value: 1}
-  - name: "WorkloadSilent: does not fire in a namespace that was taken down"
+  - name: "NothingWatched: production loses all pods, while staging runs beside it"
     interval: 1m
     input_series:
-      - series: up{namespace="n", pod="etcd-0", app_kubernetes_io_name="etcd", app_kubernetes_io_part_of="ha-counter"}
-        values: 1x60
-      - series: up{namespace="other", app_kubernetes_io_name="counter", app_kubernetes_io_part_of="ha-counter"}
-        values: 1x30 _x30
+      - *watched
+      - series: up{namespace="production", app_kubernetes_io_name="counter", app_kubernetes_io_part_of="ha-counter"}
+        values: 1x30 stale
     promql_expr_test:
-      - {eval_time: 40m, expr: *firing, exp_samples: []}
+      - {eval_time: 35m, expr: *firing, exp_samples: []}
+      - eval_time: 40m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="NothingWatched"}', value: 1}
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: NothingWatched
+        exp_alerts:
+          - exp_labels: {namespace: production, severity: critical}
+            exp_annotations:
+              summary: Prometheus finds no ha-counter pods in production.
+              runbook: docs/alerts.md#nothingwatched
+  - name: nothing pages while a second stack's members wait for their first epoch
+    interval: 1m
+    input_series:
+      - *watched
+      - &waiting_members
+        series: up{namespace="new", app_kubernetes_io_name="etcd", app_kubernetes_io_part_of="ha-counter"}
+        values: _x10 0x9 1x10
+      - &no_quorum {series: 'controller_has_quorum{namespace="new", pod="b"}', values: _x10 0x9 1x10}
+      - &no_epoch {series: 'controller_epoch{namespace="new", pod="b"}', values: _x10 0x9 1x10}
+    promql_expr_test:
+      - {eval_time: 30m, expr: 'count_over_time(ALERTS{alertstate="firing", severity="critical"}[30m])', exp_samples: []}
+  - name: the same wait pages in a namespace that is deployed again after its loss
+    interval: 1m
+    input_series:
+      - *watched
+      - *waiting_members
+      - *no_quorum
+      - *no_epoch
+      - {series: 'controller_epoch{namespace="new", pod="a"}', values: 1x5 stale}
+    promql_expr_test:
+      - eval_time: 13m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="EtcdWithoutLeader"}', value: 1}
+          - {labels: '{alertname="WorkloadSilent"}', value: 1}
   - name: PodSilent
     interval: 1m
     input_series:
@@ -337,6 +410,22 @@ tests:
         exp_samples:
           - {labels: '{alertname="EtcdMemberMissing"}', value: 1}
       - eval_time: 25m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="EtcdMemberMissing"}', value: 1}
+          - {labels: '{alertname="EtcdQuorumAtRisk"}', value: 1}
+  - name: "EtcdQuorumAtRisk: does not fire in an update that takes eight minutes for each member, until one stays down"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'controller_has_quorum{namespace="n"}', values: 1x60}
+      - {series: 'controller_members_wanted{namespace="n"}', values: 3x60}
+      - {series: 'controller_members_voting{namespace="n"}', values: 3x10 2x50}
+      - {series: 'controller_decisions_total{namespace="n", row="all_well"}', values: 0+20x10 200x7 201x7 202x34}
+      - {series: 'controller_decisions_total{namespace="n", row="replace_members"}', values: 0x10 0+120x50}
+    promql_expr_test:
+      - {eval_time: 35m, expr: 'count_over_time(ALERTS{alertstate="firing", severity="critical"}[35m])', exp_samples: []}
+      - eval_time: 38m
         expr: *firing
         exp_samples:
           - {labels: '{alertname="EtcdMemberMissing"}', value: 1}

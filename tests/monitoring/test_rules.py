@@ -5,6 +5,7 @@ alerts.yaml defines when each alert fires.
 
 import json
 import re
+from itertools import product
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ from prometheus_client import CollectorRegistry, generate_latest
 
 import backup.metrics
 import controller.metrics
+import counter.metrics
 from counter.metrics import failure_label
 from counter.protocol.inbox import IncrementFailure
 from etcd.client import EtcdClient
@@ -88,6 +90,37 @@ def test_rules_and_dashboard_use_existing_metrics():
     known = code + "".join(generate_latest(registry).decode() for registry in registries)
     names = re.findall(r"\b(?:counter|controller|backup|ha_counter)_\w+", RULES.read_text() + DASHBOARD.read_text())
     assert [name for name in names if re.sub("_(total|bucket|sum|count)$", "", name) not in known] == []
+
+
+def test_series_of_alerts_begin_at_zero():
+    """A rate misses the events with which a series begins."""
+    registries = [program.metrics.Metrics().registry for program in (counter, controller, backup)]
+    EtcdClient([Endpoint("etcd0", 2379)], "counter", registries[0])
+    samples = [sample for registry in registries for metric in registry.collect() for sample in metric.samples]
+    selectors = re.findall(r"(?:rate|increase)\((\w+)(?:\{(.*?)\})?\[", " ".join(rule["expr"] for rule in rules()))
+    assert len(selectors) > 10
+
+    for name, matchers in selectors:
+        alternatives = [
+            [(label, value) for value in values.split("|")]
+            for label, values in re.findall(r'(\w+)=~?"(.*?)"', matchers)
+        ]
+        for labels in product(*alternatives):
+            values = {each.value for each in samples if each.name == name and each.labels.items() >= set(labels)}
+            assert values == {0}, (name, labels)
+
+
+@needs_promtool
+def test_alert_fires_if_nothing_was_ever_watched(tmp_path):
+    annotations = ALERTS["NothingWatched"]["annotations"] | {
+        "summary": "Prometheus finds no ha-counter pods in any namespace."
+    }
+    labels = {"app_kubernetes_io_part_of": "ha-counter", "severity": "critical"}
+    alerts = [{"exp_labels": labels, "exp_annotations": annotations}]
+    test = {"alert_rule_test": [{"eval_time": "6m", "alertname": "NothingWatched", "exp_alerts": alerts}]}
+    (tmp_path / "alerts.json").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [test]}))
+
+    assert promtool_errors("test", "rules", str(tmp_path / "alerts.json")) == ""
 
 
 def test_every_outcome_that_is_our_fault_pages():

@@ -14,6 +14,7 @@ from tests.docs.pages import RUNBOOK, script, steps
 PRODUCTION = {
     "context": "prod",
     "registry": "localhost",
+    "monitoring": "operator",
     "offsiteUrl": "s3://numbers",
     "offsiteAccessKeyId": "me",
     "offsiteSecretAccessKey": "sesame",
@@ -28,7 +29,7 @@ PRODUCTION = {
     ],
     ids=["export", "claim"],
 )
-def test_rehearsal_gets_a_new_snapshot_claim(project, tmp_path, monkeypatch, volume):
+def test_rehearsal_gets_new_claim_and_no_alerts(project, tmp_path, monkeypatch, volume):
     def config_of(*options):
         entries = json.loads(project.type("config", "--json", "--show-secrets", *options))
         return {key.partition(":")[2]: entry["value"] for key, entry in entries.items()}
@@ -48,6 +49,7 @@ def test_rehearsal_gets_a_new_snapshot_claim(project, tmp_path, monkeypatch, vol
         "",
         True,
     )
+    assert settings["monitoring"] == "none"
     assert config_of() == PRODUCTION | volume, "production is still selected, and unchanged"
     assert _parse(PRODUCTION | volume | changed_arguments("rehearsal"), required=[]) == settings
     assert changed_arguments("prod") == {}
