@@ -269,3 +269,4 @@ def test_metrics_have_only_known_labels(send, dependencies):
         'counter_refusals_total{reason="not_allowed"} 1.0',
     }
     assert [line for line in lines if "stranger" in line] == []
+    assert 'counter_http_requests_total{code="401",route="/increment"} 3.0' in lines, "IncrementsInvalid reads this"
