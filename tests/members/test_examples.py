@@ -73,7 +73,7 @@ TAKE_ORDER = """
 def take(order, series=%r):
     add_order(order, series)
     number_orders(series)
-    return execute("SELECT key, number FROM orders WHERE item = ?", order)[0]
+    return execute("SELECT idempotency_key, number FROM orders WHERE item = ?", order)[0]
 """
 RECIPES = {
     heading: Example(interpreter, recipe(heading), counter, take)

@@ -1,10 +1,11 @@
 """The recipes in docs/numbers.md. Each runs as on the page, with the failures that it claims to survive."""
 
 import json
-import re
+import random
 import shutil
 import sqlite3
 import subprocess
+import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
@@ -22,10 +23,11 @@ from etcd.keys import UNKNOWN_RESULT, result_key
 from etcd.member import MemberClient
 from etcd.operations import put
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
-from tests.docs.pages import recipe
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.local_run import running
+from tests.members.misbehaving_proxy import FAULTS, misbehaving_proxy
 from tests.members.proxy import Proxy
+from tests.members.recipes import example, numbers_of, retry, run_example
 from tests.members.replica_process import replica_process
 from tests.ports import unused_port
 
@@ -93,7 +95,7 @@ def test_orders_continue_after_count_is_lost(own_cluster, replica):
     own_cluster.etcdctl("del", "n/orders")
     key = add_order(shop)
     retry(shop["number_orders"])
-    assert shop["execute"]("SELECT number FROM orders WHERE key = ?", key) == [(2,)], "at the first try"
+    assert shop["execute"]("SELECT number FROM orders WHERE idempotency_key = ?", key) == [(2,)], "at the first try"
 
 
 @pytest.mark.parametrize("result", [UNKNOWN_RESULT, b"1"], ids=["lost", "taken"])
@@ -132,11 +134,14 @@ def test_key_is_kept_after_error_of_proxy(status, monkeypatch):
     with FakeHttpServer(answers) as proxy, pytest.raises(HTTPError, match=str(status)):
         run_example("No gaps", proxy.url)
     with closing(sqlite3.connect("shop.db")) as database:
-        assert database.execute("SELECT key, number FROM orders").fetchall() == [("first key", None)]
+        assert database.execute("SELECT idempotency_key, number FROM orders").fetchall() == [("first key", None)]
 
 
 def test_error_of_proxy_is_not_sold_out():
-    answers = {"GET /fetch/returned": Answer(b'{"value": 0}'), "POST /increment/tickets?limit=500": Answer(b"", 412)}
+    answers = {
+        "GET /fetch/returned": Answer(b'{"value": 0}'),
+        "POST /increment/tickets?by=1&limit=500": Answer(b"", 412),
+    }
     with FakeHttpServer(answers) as proxy, pytest.raises(HTTPError, match="412"):
         run_example("Sell 500 tickets", proxy.url)
 
@@ -155,6 +160,41 @@ def test_tickets_are_sold_up_to_the_limit(replica):
         assert [retry(shop["sell"], order) for order in ("later", "late")] == [None, 501]
 
 
+def test_carts_are_sold_whole_within_the_limit(replica):
+    """Buyers return half of their carts. Responses are lost at random, and each return is also sent twice."""
+    held, sold, lock = {}, [], threading.Lock()
+
+    def buy(seed):
+        rng = random.Random(seed)
+        for _ in range(25):
+            key, count = uuid.uuid4(), rng.randint(1, 4)
+            proxy.faults += [FAULTS["no response"]] * (rng.random() < 0.2)
+            if last := retry(shop["sell"], key, count):
+                with lock:
+                    sold.extend(range(last - count + 1, last + 1))
+                    held[key] = count
+                    assert sum(held.values()) <= shop["TICKETS"]
+                if rng.random() < 0.5:
+                    with lock:
+                        del held[key]
+                    for _ in range(2):
+                        retry(shop["take_back"], key, count)
+
+    with misbehaving_proxy(replica) as proxy, ThreadPoolExecutor(8) as buyers:
+        shop = run_example("Sell 500 tickets", proxy.url)
+        retry(shop["take_back"], shop["key"])  # the page's own ticket, number 1
+        shop["TICKETS"] = 100
+        list(buyers.map(buy, range(8)))
+        assert sorted(sold) == list(range(2, len(sold) + 2))
+        assert len(sold) > shop["TICKETS"], "returned tickets are sold again"
+
+        key, count = held.popitem()
+        retry(shop["take_back"], key, count)
+        unsold = shop["TICKETS"] - sum(held.values())
+        carts = [retry(shop["sell"], uuid.uuid4(), size) for size in (unsold + 1, unsold, 1)]
+        assert carts == [None, max(sold) + unsold, None]
+
+
 def test_returned_ticket_is_not_held_again(replica):
     shop = run_example("Sell 500 tickets", replica)  # the example sells ticket 1
     shop["TICKETS"] = 2
@@ -162,6 +202,21 @@ def test_returned_ticket_is_not_held_again(replica):
     assert retry(shop["sell"], key) == 2
     retry(shop["take_back"], key)
     assert [retry(shop["sell"], uuid.uuid4()) for _ in range(2)] == [3, None]
+
+
+def test_table_from_1_7_0_needs_no_change(replica):
+    with closing(sqlite3.connect("shop.db")) as database:
+        database.executescript("""
+            CREATE TABLE orders (
+                id INTEGER PRIMARY KEY, item TEXT NOT NULL, series TEXT NOT NULL, key TEXT NOT NULL UNIQUE,
+                number BIGINT, UNIQUE (series, number));
+            CREATE INDEX unnumbered ON orders (series, id, number) WHERE number IS NULL;
+            INSERT INTO orders VALUES (1, 'tea', 'orders', 'numbered', 41), (2, 'tea', 'orders', 'waiting', NULL);
+        """)
+        definition = database.execute("SELECT sql FROM sqlite_master").fetchall()
+
+        assert numbers_of(run_example("No gaps", replica), "tea") == [41, 42, 43]
+        assert database.execute("SELECT sql FROM sqlite_master").fetchall() == definition
 
 
 def test_each_year_has_its_own_series_without_gaps(replica):
@@ -213,23 +268,6 @@ def test_refused_series_holds_up_only_itself(counter_with_clients, monkeypatch, 
     assert any(repr(refused) in line and message in line for line in caplog.messages)
     with pytest.raises(HTTPError, match=message):
         shop["number_orders"](refused)
-
-
-def test_numbering_scans_no_numbered_orders(replica):
-    shop = run_example("No gaps", replica)
-    execute, plan = shop["execute"], []
-
-    def explain_and_execute(statement, *values):
-        plan.extend(step for *_, step in execute(f"EXPLAIN QUERY PLAN {statement}", *values))
-        return execute(statement, *values)
-
-    add_order(shop)
-    shop["execute"] = explain_and_execute
-    retry(shop["number_all_series"])
-    # Only `max` may search by the series alone, because it reads a single index entry.
-    cheap = r"SUBQUERY|INDEX unnumbered|\(key=\?\)|number=\?\)|COVERING INDEX \w+ \(series=\?\)"
-    assert plan
-    assert [step for step in plan if not re.search(cheap, step)] == []
 
 
 @pytest.mark.parametrize("last", [41999, 5_000_000_000])
@@ -315,34 +353,6 @@ def test_javascript_sends_token(counter_with_clients, monkeypatch):
     assert (done.stdout.strip().isdigit(), done.stderr) == (True, "")
 
 
-def example(heading, url):
-    """Return the example under one of the page's headings, with the URL of a replica."""
-    return recipe(heading).replace("127.0.0.1:30180", urlsplit(url).netloc)
-
-
-def run_example(heading, url):
-    """Run the Python example under one of the page's headings, and return the names that it defines."""
-    names = {}
-    retry(exec, example(heading, url), names)
-    return names
-
-
-def retry(call, *arguments):
-    """Retry a call until the counter responds, as the page advises, and return the call's result."""
-    answers = []
-
-    def is_answered():
-        try:
-            answers.append(call(*arguments))
-        except OSError as error:
-            if isinstance(error, HTTPError) and error.code < 500:
-                raise  # a retry would fail in the same way
-        return bool(answers)
-
-    wait_until(is_answered, "the counter answers")
-    return answers[0]
-
-
 @contextmanager
 def lost_reply(proxy):
     """Lose the reply to the request in the block, and then close its connection."""
@@ -362,18 +372,15 @@ def lost_reply(proxy):
 def add_order(shop):
     """Add an order without a number, and return its key."""
     shop["add_order"]("milk")
-    [[key]] = shop["execute"]("SELECT key FROM orders WHERE number IS NULL")
+    [[key]] = shop["execute"]("SELECT idempotency_key FROM orders WHERE number IS NULL")
     return key
 
 
 def store_order(shop, number):
     """Store an order that has got its number elsewhere."""
-    shop["execute"]("INSERT INTO orders (item, series, key, number) VALUES ('jam', 'orders', 'elsewhere', ?)", number)
-
-
-def numbers_of(shop, item):
-    """Return the numbers of the orders for this item, oldest order first."""
-    return [number for [number] in shop["execute"]("SELECT number FROM orders WHERE item = ? ORDER BY id", item)]
+    shop["execute"](
+        "INSERT INTO orders (item, series, idempotency_key, number) VALUES ('jam', 'orders', 'elsewhere', ?)", number
+    )
 
 
 def stored_numbers():

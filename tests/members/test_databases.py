@@ -1,0 +1,134 @@
+"""The recipe "No gaps" of docs/numbers.md on each database, with only the changes that the page lists."""
+
+import ast
+import re
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import requests
+
+from tests.docs.pages import ROOT
+from tests.members import databases
+from tests.members.cluster import TIMEOUT, wait_until
+from tests.members.misbehaving_proxy import FAULTS, misbehaving_proxy
+from tests.members.recipes import example, numbers_of, retry
+from tests.members.replica_process import replica_process
+
+pytestmark = pytest.mark.slow
+
+ROWS = 200_000
+BACKLOG = 5000
+
+# The most rows that one statement may read. For SQLite, these are steps of its virtual machine.
+MAX_WORK = 200
+
+
+@pytest.fixture(scope="module", params=["sqlite", "postgresql", "mariadb"])
+def database(request):
+    with getattr(databases, f"running_{request.param}")() as running:
+        yield running
+
+
+@pytest.fixture(scope="module")
+def replica(own_cluster):
+    with replica_process(own_cluster) as url:
+        yield url
+
+
+@pytest.fixture
+def shop(database, own_cluster, replica, tmp_path, monkeypatch):
+    """Run the recipe on an empty database, and return the names that it defines. It numbers one order of tea."""
+    monkeypatch.chdir(tmp_path)
+    database.clear()
+    for prefix in ("n/", "k"):
+        own_cluster.etcdctl("del", "--prefix", prefix)
+    code, names = example("No gaps", replica), {}
+    changes = re.findall(rf"(?m)^\| {database.name} \| `(.*)` \| `(.*)` \|$", (ROOT / "docs/numbers.md").read_text())
+    for printed, ported in changes:
+        assert code.count(printed) == 1
+        assert code.index(printed) > code.index("CREATE TABLE"), "only the table's definition may differ"
+        code = code.replace(printed, ported)
+    module = ast.parse(code.replace("sqlite3.IntegrityError", "IntegrityError"))
+    names["IntegrityError"] = database.driver.IntegrityError
+    if isinstance(database, databases.Server):
+        module.body = [node for node in module.body if getattr(node, "name", "") != "execute"]
+        names["execute"] = database.execute
+    retry(exec, compile(module, "numbers.md", "exec"), names)
+    return names
+
+
+def test_workers_leave_no_gaps_in_similar_series(shop, replica):
+    all_series = ["Acme", "acme", "Acme ", "Müller", "Muller"]
+
+    def work(_):
+        for series in all_series * 4:
+            shop["add_order"](series.encode().hex(), series)  # the items differ in any collation
+            proxy.faults += [FAULTS["no response"]] * (series == "acme")
+            retry(shop["number_orders"], series)
+
+    with misbehaving_proxy(replica) as proxy, ThreadPoolExecutor(6) as workers:
+        shop["COUNTER"] = proxy.url
+        list(workers.map(work, range(6)))
+
+    for series in all_series:
+        assert sorted(numbers_of(shop, series.encode().hex())) == list(range(1, 25)), series
+        assert requests.get(f"{replica}/fetch/{shop['counter_name'](series)}", timeout=TIMEOUT).json()["value"] == 24
+
+
+def test_periodic_call_numbers_all_similar_series(shop):
+    for series in ["Acme", "acme", "Müller", "Muller"] * 3:
+        shop["add_order"]("coffee", series)
+
+    def is_numbered():
+        retry(shop["number_all_series"])  # it only logs a 503
+        return None not in numbers_of(shop, "coffee")
+
+    wait_until(is_numbered, "all orders have numbers")
+
+    assert numbers_of(shop, "coffee") == [number for number in (1, 2, 3) for _ in range(4)]
+
+
+def test_order_with_taken_number_gets_another(shop):
+    [[used_key]] = shop["execute"]("SELECT idempotency_key FROM orders")
+    shop["execute"]("UPDATE orders SET idempotency_key = ?", str(uuid.uuid4()))
+    shop["execute"]("INSERT INTO orders (item, series, idempotency_key) VALUES ('coffee', 'orders', ?)", used_key)
+    retry(shop["number_orders"])
+
+    assert numbers_of(shop, "coffee") == [2]
+
+
+def test_one_order_reads_few_rows_of_large_table(shop, database):
+    execute = shop["execute"]
+
+    def add_orders(first, last, number):
+        execute(f"""INSERT INTO orders (item, series, idempotency_key, number)
+            WITH RECURSIVE digits (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM digits WHERE n < 499)
+            SELECT 'old', 'orders', n, {number} FROM (SELECT a.n * 500 + b.n AS n FROM digits a, digits b) AS numbers
+            WHERE n BETWEEN {first} AND {last} ORDER BY n""")
+
+    def assert_little_work(function, max_work=MAX_WORK):
+        """Check each statement, up to the one that stores a number."""
+
+        def measure_and_execute(statement, *values):
+            assert 0 < database.work_for(statement, values) < max_work, statement
+            rows = execute(statement, *values)
+            if "SET number" in statement:
+                raise StopIteration
+            return rows
+
+        shop["execute"] = measure_and_execute
+        with pytest.raises(StopIteration):
+            retry(shop[function])
+
+    add_orders(2, ROWS, "n")
+    shop["add_order"]("coffee")
+    database.analyze()
+    assert_little_work("number_all_series")
+
+    add_orders(ROWS + 1, ROWS + BACKLOG, "NULL")
+    # Until its statistics show the backlog, PostgreSQL may read all waiting orders, but still no numbered ones.
+    assert_little_work("number_orders", MAX_WORK + BACKLOG * (database.name == "PostgreSQL"))
+    database.analyze()
+    assert_little_work("number_orders")
+    assert execute("SELECT max(number) FROM orders") == [(ROWS + 3,)]
