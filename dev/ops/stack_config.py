@@ -13,7 +13,7 @@ from typing import Any
 
 import yaml
 
-from ha_counter.config.keys import SECRET_KEYS
+from ha_counter.config.keys import SECRET_KEYS, clean
 from ha_counter.errors import CommandError
 from tools import files, locks
 from tools.folders import path_component, user_state_root
@@ -78,7 +78,8 @@ class StackConfig:
         return locks.held(self.state_file.with_suffix(".lock"))
 
     def __getitem__(self, key: str) -> str:
-        return self.values.get(f"{PROJECT}:{key}", "")
+        """Return a value in the standard spelling, as the program sees it."""
+        return clean(key, self.values.get(f"{PROJECT}:{key}", ""))
 
 
 def _certificates_file_of(state: Path) -> Path:

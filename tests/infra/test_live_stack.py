@@ -95,7 +95,7 @@ def test_new_stack_with_small_volumes_is_rejected(preview, volume):
         run_program({**dev_config(), **SMALL, "snapshotVolume": volume}, preview=preview)
 
     for key, value in SMALL.items():
-        assert f"{key} is {value!r}: it must be a number of bytes like '512Mi', or more" in str(error.value)
+        assert f"{key} is {value!r}: it is too small, and must be at least '512Mi'" in str(error.value)
 
 
 def test_live_stack_gets_no_small_snapshot_volume():

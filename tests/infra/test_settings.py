@@ -11,7 +11,7 @@ from ha_counter.config.parsing import add_defaults
 from ha_counter.config.settings import Settings, config_key
 from ha_counter.errors import CommandError
 from tests.docs.pages import ROOT
-from tests.infra.component import problems_of
+from tests.infra.component import REQUIRED, problems_of
 from tests.infra.configs import dev_config
 from tests.infra.program_run import run_program
 
@@ -25,16 +25,14 @@ from tests.infra.program_run import run_program
         ("registry", "ghcr.io/MyName", "'ghcr.io/myname', because image names can't have capital letters"),
         ("node_port", 80, "a whole number from 30000 to 32767"),
         ("counter_replicas", 0, "a whole number of at least 1"),
-        ("key_retention", 60, "1h or more, as a whole number of seconds, or with a unit like 90m, 4h or 2d"),
-        ("key_retention", "59m", "1h or more"),
-        ("key_retention", "2 months", "1h or more"),
-        ("key_retention", "1.5h", "1h or more, as a whole number"),
+        ("key_retention", "2 months", "a whole number of seconds, or whole numbers with units, like 90m, 1h30m or 1d"),
+        ("key_retention", "1.5h", "a whole number"),
+        ("key_retention", "1h30", "a whole number"),
+        ("snapshot_interval", "500ms", "a whole number"),
         ("etcd_members", 4, "1 or 3 or 5 or 7"),
         ("etcd_authorities", "1,1", 'a whole number like "1", or two like "1,2"'),
-        ("etcd_storage", "0", "a number of bytes like '512Mi', or more"),
-        ("counter_memory_limit", "1GB", "a number of bytes like '96Mi', or more"),
-        ("backup_cpu_limit", "5m", "a number of cores like '50m', or more"),
-        ("nfs_cpu_request", "some", "a number of cores like '1m', or more"),
+        ("etcd_storage", "large", "a size like '512Mi' or '5Gi', and at least '512Mi'"),
+        ("nfs_cpu_request", "some", "a number of cores like '500m' or '2', and at least '1m'"),
         ("counter_log_level", "verbose", "debug or info or warning or error"),
         ("node_networks", "10.0.0.0/33", 'networks like "10.0.0.0/24,10.0.1.0/24", or "" for all'),
         ("node_networks", "10.0.0.7", 'networks like "10.0.0.0/24,10.0.1.0/24", or "" for all'),
@@ -54,6 +52,41 @@ def test_invalid_value_is_rejected_with_allowed_values(name, value, allowed):
 
     key = re.sub("_(.)", lambda match: match[1].upper(), name)
     assert problem.startswith(f"{key} is {str(value)!r}: it must be {allowed}")
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "likely"),
+    [
+        ("etcd_storage", "5GB", "5Gi"),
+        ("etcd_storage", "5g", "5Gi"),
+        ("snapshot_storage", "1,5Gi", "1.5Gi"),
+        ("etcd_memory_limit", "2048m", "2048Mi"),
+        ("etcd_memory_limit", "1,024 mb", "1024Mi"),
+        ("etcd_cpu_limit", "0,500", "0.500"),
+        ("etcd_cpu_request", "500 M", "500m"),
+    ],
+)
+def test_ambiguous_quantity_is_rejected_with_likely_value(name, value, likely):
+    [problem] = problems_of(**{name: value})
+
+    assert problem.startswith(f"{config_key(name)} is {value!r}: ")
+    assert problem.endswith(f"Did you mean {likely!r}?")
+    assert add_defaults({**REQUIRED, name: likely})[name] == likely
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "reason"),
+    [
+        ("etcd_storage", "0", "too small, and must be at least '512Mi'"),
+        ("etcd_memory_limit", "100M", "too small, and must be at least '96Mi'"),
+        ("backup_cpu_limit", "5m", "too small, and must be at least '50m'"),
+        ("key_retention", "59m", "too small, and must be at least 1h"),
+        ("snapshot_interval", "0", "too small, and must be at least 1s"),
+        ("snapshot_interval", "1d1s", "too large, and must be at most 1d"),
+    ],
+)
+def test_value_beyond_limit_is_called_so(name, value, reason):
+    assert problems_of(**{name: value}) == [f"{config_key(name)} is {value!r}: it is {reason}"]
 
 
 def test_each_key_has_rule_default_and_types():

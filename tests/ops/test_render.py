@@ -123,7 +123,7 @@ def test_volume_of_a_few_bytes_is_refused(monkeypatch, capsys):
 
     assert render.main() == 1
     output = capsys.readouterr()
-    assert (output.out, "etcdStorage is '100': it must be a number of bytes like '512Mi'" in output.err) == ("", True)
+    assert (output.out, "etcdStorage is '100': it is too small" in output.err) == ("", True)
 
 
 def test_fully_configured_stack_needs_no_variables():

@@ -86,7 +86,7 @@ class HaCounterArgs(TypedDict, total=False):
     snapshot_storage_class: Input[str]
     snapshot_export: Input[str]
     snapshot_claim: Input[str]
-    snapshot_interval: Input[int]
+    snapshot_interval: Input[Duration]
     offsite_url: Input[str]
     offsite_endpoint: Input[str]
     offsite_region: Input[str]

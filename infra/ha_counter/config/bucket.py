@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from urllib.parse import urlsplit
 
+from ha_counter.config.rules import unquoted
+
 _DEFAULT_PORTS = {"http": 80, "https": 443}
 
 REHEARSAL_NOTICE = (
@@ -24,12 +26,12 @@ class BucketServer:
 
 def clean(key: str, text: str) -> str:
     """Return a setting's text without copy-and-paste leftovers: surrounding spaces, quotes and a trailing slash."""
-    text = re.sub(r"""^(["'])(.*)\1$""", r"\2", text.strip()).strip()
+    text = unquoted(text)
     if key in ("offsiteUrl", "offsiteEndpoint") and (url := re.fullmatch(r"(\w+)://(.+?)/*", text)):
         return f"{url[1].lower()}://{url[2]}"
     if key == "offsiteEncryption":
         return {"aes256": "AES256", "aws:kms": "aws:kms"}.get(text.lower(), text)
-    return text.lower() if key == "offsiteReadOnly" else text
+    return text
 
 
 def check_authority(text: str) -> None:

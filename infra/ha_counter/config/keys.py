@@ -14,12 +14,13 @@ from ha_counter.config.rules import (
     REGISTRY,
     Rule,
     are_networks,
+    cores,
     duration,
     matching,
     one_of,
     parse_annotations,
     parsed_by,
-    quantity,
+    size,
     whole_number,
 )
 from ha_counter.config.settings import MAX_MEMBERS
@@ -52,9 +53,9 @@ class Key:
 
 _WORKLOADS = ("counter", "etcd", "controller", "backup", "nfs")
 
-# The message names MIN_STORAGE, but the rule accepts any size, because live stacks may have smaller volumes.
+# The messages name MIN_STORAGE, but the rule accepts any size, because live stacks may have smaller volumes.
 # `volume_size_problems` enforces the minimum for new stacks.
-_VOLUME_SIZE = replace(quantity("bytes", "1"), allowed=quantity("bytes", MIN_STORAGE).allowed)
+_VOLUME_SIZE = replace(size(MIN_STORAGE), accepts=size("1").accepts)
 _STORAGE_CLASS = matching('the name of a StorageClass, or "" for the cluster\'s default', f"|{HOST}")
 
 _MEMBERS_VOLUMES = "Kubernetes does not change the class of a volume"
@@ -161,7 +162,7 @@ KEYS = {
         is_inspected=True,
         only_with=("snapshotVolume", "claim"),
     ),
-    "snapshotInterval": Key(whole_number(1, 86400)),
+    "snapshotInterval": Key(duration("1s", "1d")),
     "offsiteUrl": Key(
         matching(
             "s3://BUCKET or s3://BUCKET/PREFIX, like s3://numbers/prod, if any `offsite` setting is set. The server's "
@@ -208,10 +209,10 @@ KEYS = {
     "offsiteReadOnly": Key(one_of("true", "false")),
     # The minimums come from the controller, whose startup is the most expensive. It needs 1.1 s of CPU time within
     # 60 s, and more than 64Mi of memory.
-    **{f"{workload}CpuRequest": Key(quantity("cores", "1m")) for workload in _WORKLOADS},
-    **{f"{workload}CpuLimit": Key(quantity("cores", "50m")) for workload in _WORKLOADS},
-    **{f"{workload}MemoryRequest": Key(quantity("bytes", "1Mi")) for workload in _WORKLOADS},
-    **{f"{workload}MemoryLimit": Key(quantity("bytes", "96Mi")) for workload in _WORKLOADS},
+    **{f"{workload}CpuRequest": Key(cores("1m")) for workload in _WORKLOADS},
+    **{f"{workload}CpuLimit": Key(cores("50m")) for workload in _WORKLOADS},
+    **{f"{workload}MemoryRequest": Key(size("1Mi")) for workload in _WORKLOADS},
+    **{f"{workload}MemoryLimit": Key(size("96Mi")) for workload in _WORKLOADS},
     **{
         f"{workload}LogLevel": Key(one_of("debug", "info", "warning", "error"))
         for workload in ("counter", "controller", "backup")
@@ -219,3 +220,9 @@ KEYS = {
 }
 
 SECRET_KEYS = {name for name, key in KEYS.items() if key.is_secret}
+
+
+def clean(key: str, text: str) -> str:
+    """Return a value in its standard spelling: "5Gi" for "5 GiB", and "ClusterIP" for "clusterip"."""
+    text = bucket.clean(key, text) if key.startswith("offsite") else text
+    return KEYS[key].rule.clean(text) if key in KEYS else text

@@ -10,12 +10,11 @@ import pulumi
 import yaml
 from pulumi.runtime.config import CONFIG, get_config_env
 
-from ha_counter.config import bucket
 from ha_counter.config.args import HaCounterArgs
 from ha_counter.config.clients import Client, client_problems, parse_clients
 from ha_counter.config.conflicts import conflicts, rehearsal_on_export, required_bucket_keys, required_keys
 from ha_counter.config.durations import Seconds, parse_duration
-from ha_counter.config.keys import KEYS, MIN_STORAGE
+from ha_counter.config.keys import KEYS, MIN_STORAGE, clean
 from ha_counter.config.quantities import parse_quantity
 from ha_counter.config.rules import as_text, parse_annotations
 from ha_counter.config.settings import Settings, config_key
@@ -62,7 +61,7 @@ def _has_output(value: object) -> bool:
 def _parse(given: Mapping[str, object], required: Sequence[str]) -> Settings:
     schema = yaml.safe_load((SOURCE / "Pulumi.yaml").read_text(encoding="utf-8"))["config"]
     texts = {key: entry["default"] for key, entry in schema.items()}
-    texts |= {key: _setting_text(key, value) for key, value in given.items() if not _has_output(value)}
+    texts |= {key: clean(key, as_text(value)) for key, value in given.items() if not _has_output(value)}
     outputs = {key: value for key, value in given.items() if _has_output(value)}
     invalid = {key: _problems(key, texts.get(key, "")) for key in texts | outputs}
     valid = {key: text for key, text in texts.items() if not invalid[key] and key not in outputs}
@@ -89,7 +88,7 @@ def _parse_output(
     key: str, parse: Callable[[str], object], required: Sequence[str], plain_texts: Mapping[str, str], value: object
 ) -> object:
     """Validate and parse an Output's resolved value. Raises pulumi.RunError, whose message never quotes a secret."""
-    text = _setting_text(key, value)
+    text = clean(key, as_text(value))
     if problems := [*_problems(key, text), *_missing({key: text}, required)]:
         if key != "clients":  # messages about `clients` never quote a token
             problems = [f"{key} is an Output with an invalid value: it must be {KEYS[key].rule.allowed}"]
@@ -99,10 +98,6 @@ def _parse_output(
     return parse(text)
 
 
-def _setting_text(key: str, value: object) -> str:
-    return bucket.clean(key, as_text(value)) if key.startswith("offsite") else as_text(value)
-
-
 def volume_size_problems(texts: Mapping[str, str]) -> Iterator[str]:
     """Yield a problem for each volume below the minimum size.
 
@@ -110,7 +105,7 @@ def volume_size_problems(texts: Mapping[str, str]) -> Iterator[str]:
     """
     for key, text in texts.items():
         if key.endswith("Storage") and parse_quantity(text) < parse_quantity(MIN_STORAGE):
-            yield f"{key} is {text!r}: it must be {KEYS[key].rule.allowed}"
+            yield f"{key} is {text!r}: {KEYS[key].rule.reason(text)}"
 
 
 def _settings_error(problems: Sequence[str]) -> pulumi.RunError:
@@ -130,11 +125,7 @@ def _problems(key: str, text: str) -> list[str]:
     # Don't quote values that may contain a secret. Users may put access keys into a bucket URL, before an @ or after a
     # ?, or pass a CA's private key instead of its certificate.
     may_be_secret = KEYS[key].is_secret or (key.startswith("offsite") and re.search("[@?]|-----BEGIN", text))
-    return (
-        []
-        if rule.accepts(text)
-        else [f"{key} is {'invalid' if may_be_secret else repr(text)}: it must be {rule.allowed}"]
-    )
+    return [] if rule.accepts(text) else [f"{key} is {'invalid' if may_be_secret else repr(text)}: {rule.reason(text)}"]
 
 
 def _missing(texts: Mapping[str, str], required: Iterable[str]) -> Iterator[str]:

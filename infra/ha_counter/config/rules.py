@@ -6,8 +6,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from ipaddress import ip_network
 
+from ha_counter.config import quantities
 from ha_counter.config.durations import parse_duration
-from ha_counter.config.quantities import parse_quantity
 
 LABEL = "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
 HOST = rf"{LABEL}(\.{LABEL})*"
@@ -18,10 +18,28 @@ REGISTRY = rf"(localhost|{LABEL}(\.{LABEL})+|{LABEL}(?=:))(:[0-9]+)?(/[a-z0-9._-
 
 @dataclass(frozen=True)
 class Rule:
-    """A setting's valid values. `allowed` completes the sentence "it must be ...", and `accepts` tests a value."""
+    """A setting's valid values.
+
+    Attributes:
+        allowed: The end of the sentence "it must be ...".
+        accepts: Tests a value in its standard spelling.
+        clean: Returns the standard spelling of a value as somebody has typed it.
+        explain: Returns why a value is rejected, or "" if `allowed` says enough.
+    """
 
     allowed: str
     accepts: Callable[[str], object]
+    clean: Callable[[str], str] = str
+    explain: Callable[[str], str] = lambda _: ""
+
+    def reason(self, text: str) -> str:
+        """Return what is wrong with a rejected value."""
+        return self.explain(text) or f"it must be {self.allowed}"
+
+
+def unquoted(text: str) -> str:
+    """Return the text without surrounding spaces and quotes."""
+    return re.sub(r"""^(["'])(.*)\1$""", r"\2", text.strip()).strip()
 
 
 def matching(allowed: str, pattern: str) -> Rule:
@@ -29,7 +47,10 @@ def matching(allowed: str, pattern: str) -> Rule:
 
 
 def one_of(*choices: str) -> Rule:
-    return Rule(" or ".join(choices), lambda text: text in choices)
+    by_lowercase = {choice.lower(): choice for choice in choices}
+    return Rule(
+        " or ".join(choices), lambda text: text in choices, lambda text: by_lowercase.get(unquoted(text).lower(), text)
+    )
 
 
 def whole_number(minimum: int, maximum: int = 10**9) -> Rule:
@@ -37,6 +58,7 @@ def whole_number(minimum: int, maximum: int = 10**9) -> Rule:
     return Rule(
         f"a whole number {range_text}",
         lambda text: re.fullmatch("[0-9]{1,9}", text) and minimum <= int(text) <= maximum,
+        unquoted,
     )
 
 
@@ -51,23 +73,42 @@ def parsed_by(parse: Callable[[str], object], allowed: str) -> Rule:
     return Rule(allowed, accepts)
 
 
-def quantity(unit: str, minimum: str) -> Rule:
+def size(minimum: str) -> Rule:
+    return _quantity("a size like '512Mi' or '5Gi'", minimum, quantities.clean_size, quantities.likely_size)
+
+
+def cores(minimum: str) -> Rule:
+    return _quantity("a number of cores like '500m' or '2'", minimum, quantities.clean_cores, quantities.likely_cores)
+
+
+def _quantity(kind: str, minimum: str, clean: Callable[[str], str], likely: Callable[[str], str]) -> Rule:
     def accepts(text: str) -> bool:
-        # The parser also accepts what the API server rejects, such as "1K", "1_000" and "Infinity".
-        is_well_formed = re.fullmatch(r"[0-9]+(\.[0-9]+)?([mkMGTPE]|[KMGTPE]i)?", text) is not None
-        return is_well_formed and parse_quantity(text) >= parse_quantity(minimum)
+        return quantities.is_quantity(text) and quantities.parse_quantity(text) >= quantities.parse_quantity(minimum)
 
-    return Rule(f"a number of {unit} like {minimum!r}, or more", accepts)
+    def explain(text: str) -> str:
+        if accepts(likely(text)):
+            return f"it must be {kind}. Did you mean {likely(text)!r}?"
+        return f"it is too small, and must be at least {minimum!r}" if quantities.is_quantity(text) else ""
+
+    return Rule(f"{kind}, and at least {minimum!r}", accepts, lambda text: clean(unquoted(text)), explain)
 
 
-def duration(minimum: str) -> Rule:
-    def accepts(text: str) -> bool:
+def duration(minimum: str, maximum: str = "") -> Rule:
+    kind = "a whole number of seconds, or whole numbers with units, like 90m, 1h30m or 1d"
+
+    def explain(text: str) -> str:
         try:
-            return parse_duration(text) >= parse_duration(minimum)
+            seconds = parse_duration(text)
         except ValueError:
-            return False
+            return f"it must be {kind}"
+        if seconds < parse_duration(minimum):
+            return f"it is too small, and must be at least {minimum}"
+        if maximum and seconds > parse_duration(maximum):
+            return f"it is too large, and must be at most {maximum}"
+        return ""
 
-    return Rule(f"{minimum} or more, as a whole number of seconds, or with a unit like 90m, 4h or 2d", accepts)
+    limits = f"from {minimum} to {maximum}" if maximum else f"at least {minimum}"
+    return Rule(f"{limits}, as {kind}", lambda text: not explain(text), unquoted, explain)
 
 
 def as_text(value: object) -> str:

@@ -65,7 +65,7 @@ class Settings(TypedDict):
     snapshot_storage_class: str
     snapshot_export: str
     snapshot_claim: str
-    snapshot_interval: int
+    snapshot_interval: Seconds
     offsite_url: str
     offsite_endpoint: str
     offsite_region: str
