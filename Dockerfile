@@ -70,7 +70,8 @@ COPY --from=etcd-binaries /usr/local/bin/etcd /usr/local/bin/etcdutl /usr/local/
 COPY --from=etcd-binaries /usr/local/bin/etcdctl /usr/local/libexec/
 RUN printf '#!/bin/sh\nNO_PROXY="*" no_proxy="*" exec /usr/local/libexec/etcdctl "$@"\n' > /usr/local/bin/etcdctl \
     && chmod 755 /usr/local/bin/etcdctl
-# Copy only the modules of `service` that a member needs. They depend only on the standard library.
+# Copy only the modules of `etcd` and `service` that a member needs. They depend only on the standard library.
+COPY --chown=65532:65532 app/etcd/__init__.py app/etcd/errors.py app/etcd/keys.py ./etcd/
 COPY --chown=65532:65532 app/service/__init__.py app/service/environment.py app/service/epochs.py \
     app/service/files.py app/service/tls.py app/service/versions.py app/service/web.py ./service/
 COPY --chown=65532:65532 app/member ./member

@@ -67,7 +67,7 @@ def _read_content(etcd: StandaloneEtcd, revision: int) -> CountAtRevision:
         raise BadDataError(
             f"it contains no ha-counter data: its etcd key `epoch` is {stored.decode(errors='replace')!r}"
         ) from None
-    count = keys.parse_total(etcd.read("n/")) or 0  # 0 if it is invalid, as in `read_count`
+    count = keys.parse_total(etcd.read(keys.total_key("").decode())) or 0  # 0 if it is invalid, as in `read_count`
     return CountAtRevision(epoch, 0, revision, count, datetime.now(UTC)).with_totals(_read_totals(etcd))
 
 

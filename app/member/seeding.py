@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from urllib.request import Request
 
+from etcd import keys
 from member import command
 from member.addresses import PEER_PORT, url_of
 from member.command import FirstMember
@@ -21,6 +22,9 @@ from member.settings import MemberSettings
 from member.standalone_etcd import DataOperationError, StandaloneEtcd, run, run_standalone
 from service import web
 from service.epochs import FIRST_EPOCH, Epoch, View, count_epoch_of_format_1, new_count_epoch, parse_epoch
+
+# The standalone etcd's JSON API takes keys as text.
+_TOTALS, _RECEIPTS, _VIEWS = keys.TOTAL_PREFIX.decode(), keys.RECEIPT_PREFIX.decode(), keys.VIEW_PREFIX.decode()
 
 # Read timeout for downloads from the backup service, in seconds. Before the service sends the first bytes, it reads the
 # whole file, which may be 8 GiB in size and on a slow network share.
@@ -110,7 +114,7 @@ def keep_receipts(etcd: StandaloneEtcd) -> None:
 
     The receipts list the replicas that were counting. Without them, the recovery would not notice a missing replica.
     """
-    etcd.put_all((pair.key.decode(), "") for pair in etcd.read_prefix("w/"))
+    etcd.put_all((pair.key.decode(), "") for pair in etcd.read_prefix(_RECEIPTS))
 
 
 def merge_totals(etcd: StandaloneEtcd, totals: dict[str, int | None]) -> None:
@@ -118,11 +122,11 @@ def merge_totals(etcd: StandaloneEtcd, totals: dict[str, int | None]) -> None:
 
     The totals that are not larger are removed from `totals`. A copy would not fit into the member's memory.
     """
-    for pair in etcd.scan_prefix("n/"):
-        name, own = pair.key.decode(errors="replace").removeprefix("n/"), pair.value.strip()
+    for pair in etcd.scan_prefix(_TOTALS):
+        name, own = pair.key.decode(errors="replace").removeprefix(_TOTALS), pair.value.strip()
         if not own.isdigit() or (totals.get(name) or 0) <= int(own):
             totals.pop(name, None)
-    etcd.put_all((f"n/{name}", str(total)) for name, total in totals.items() if total)
+    etcd.put_all((_TOTALS + name, str(total)) for name, total in totals.items() if total)
 
 
 def write_epoch(etcd: StandaloneEtcd, order: Begin, last_counted: int) -> None:
@@ -140,10 +144,10 @@ def write_epoch(etcd: StandaloneEtcd, order: Begin, last_counted: int) -> None:
     elif stored and stored.restored_view:  # an earlier recovery was still in progress, so keep its view
         epoch = Epoch(order.epoch, count_epoch, stored.restored_view)
     else:
-        receipts = frozenset(pair.key.decode() for pair in etcd.read_prefix("w/"))
+        receipts = frozenset(pair.key.decode() for pair in etcd.read_prefix(_RECEIPTS))
         view = View(order.data_epoch, at=last_counted, living=receipts)
         epoch = Epoch(order.epoch, count_epoch or new_count_epoch(), view)  # start a count epoch if none is known
-    etcd.write({"epoch": epoch.encode().decode()}, deleted_prefixes=["w/", "v/"])
+    etcd.write({"epoch": epoch.encode().decode()}, deleted_prefixes=[_RECEIPTS, _VIEWS])
 
 
 def _read_epoch(etcd: StandaloneEtcd) -> Epoch | None:
@@ -163,4 +167,5 @@ def migrate_format_1(etcd: StandaloneEtcd) -> None:
         epoch = Epoch(number, count_epoch_of_format_1(number, etcd.read("count-epoch")))
         migrated = {"c/base": "taken over", "epoch": epoch.encode().decode()}
         # A counter that was never incremented has no key for its total.
-        etcd.write(migrated | ({"n/": str(total)} if total else {}), deleted_prefixes=["c/s/", "o/", "count-epoch"])
+        migrated |= {_TOTALS: str(total)} if total else {}
+        etcd.write(migrated, deleted_prefixes=["c/s/", "o/", "count-epoch"])
