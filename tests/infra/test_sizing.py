@@ -8,7 +8,7 @@ import yaml
 
 from ha_counter.config.quantities import in_bytes
 from ha_counter.config.sizing import database_capacity
-from tests.docs.capacity_rule import bytes_per_entry
+from tests.docs.capacity_rule import bytes_per_entry, extra_retention, planned_bytes
 from tests.docs.pages import ROOT
 from tests.infra.configs import dev_config
 from tests.infra.program_run import run_program
@@ -39,9 +39,26 @@ def test_rates_of_checklist_follow_the_rule():
     assert rows
     for rate, per_day, hours, sizes in rows:
         storage, memory = LARGE.values() if sizes == "larger" else ("1Gi", "1Gi")
-        needed = float(rate) * (int(hours) + 1) * 3600 * bytes_per_entry()
+        needed = planned_bytes(float(rate) * (int(hours) * 3600 + extra_retention()), float(rate) * 600)
         assert 0.95 < needed / database_capacity(in_bytes(storage), memory) <= 1
         assert 0.95 < int(per_day.replace(",", "")) / (float(rate) * 86400) <= 1
+
+
+def test_shop_with_flash_sale_fits_the_defaults():
+    sale, orders = 200 * 600, 20_000 * (1 + extra_retention() / 86400)
+    assert planned_bytes(orders + sale, sale, counters=1) < database_capacity(in_bytes("1Gi"), "1Gi")
+
+
+def test_sizes_of_the_rule_raise_no_warning(monkeypatch):
+    keys = ("etcdMemoryRequest", "etcdStorage", "backupMemoryLimit", "snapshotStorage")
+    sizes = {key: str(1_000_000 * bytes_per_entry(key)) for key in keys}
+    assert warnings_for(sizes | {"etcdMemoryLimit": sizes["etcdMemoryRequest"]}, monkeypatch) == []
+
+
+def test_largest_sizes_reach_the_ceiling(monkeypatch):
+    largest = dict(re.findall(r"`(\w+): (\d+Gi)`", (ROOT / "docs/performance.md").read_text()))
+    assert database_capacity(in_bytes(largest["etcdStorage"]), largest["etcdMemoryLimit"]) == in_bytes("1Gi")
+    assert warnings_for(largest, monkeypatch) == []
 
 
 @pytest.mark.parametrize(
