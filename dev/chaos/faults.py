@@ -156,7 +156,8 @@ def _has_stalled_peers(system: System) -> bool:
     """Return whether TCP is waiting to retransmit data from one member to another.
 
     etcd neither replaces nor reports such a connection. If it is between the two followers, they can't elect a leader,
-    so the partition is not over yet. See "After a partition" in docs/internals.md.
+    so the partition is not over yet. etcd 3.7 keeps the connection, because its read timeout has no effect:
+    `NewTimeoutTransport` sets `Dial`, which Go ignores in favor of `DialContext`.
     """
     members = system.pods("etcd")
     to_members = " or ".join(f"dst {pod['status']['podIP']}" for pod in members)

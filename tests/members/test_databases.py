@@ -23,6 +23,15 @@ BACKLOG = 5000
 # The most rows that one statement may read. For SQLite, these are steps of its virtual machine.
 MAX_WORK = 200
 
+# The parts of the table's definition that may differ between databases, by their first word.
+PRINTED = {"id": "id INTEGER", "series": "series TEXT", "ON": "ON orders (series, id, number) WHERE number IS NULL"}
+
+
+def changes_for(name):
+    """Return the parts of the table's definition that the page lists for a database."""
+    items = re.findall(rf"(?m)^- {name}: .*(?:\n  .*)*", (ROOT / "docs/numbers.md").read_text())
+    return re.findall(rf"`((?:{'|'.join(PRINTED)}) [^`]+)`", "".join(items))
+
 
 @pytest.fixture(scope="module", params=["sqlite", "postgresql", "mariadb"])
 def database(request):
@@ -44,10 +53,9 @@ def shop(database, own_cluster, replica, tmp_path, monkeypatch):
     for prefix in ("n/", "k"):
         own_cluster.etcdctl("del", "--prefix", prefix)
     code, names = example("No gaps", replica), {}
-    changes = re.findall(rf"(?m)^\| {database.name} \| `(.*)` \| `(.*)` \|$", (ROOT / "docs/numbers.md").read_text())
-    for printed, ported in changes:
+    for ported in changes_for(database.name):
+        printed = PRINTED[ported.split()[0]]
         assert code.count(printed) == 1
-        assert code.index(printed) > code.index("CREATE TABLE"), "only the table's definition may differ"
         code = code.replace(printed, ported)
     module = ast.parse(code.replace("sqlite3.IntegrityError", "IntegrityError"))
     names["IntegrityError"] = database.driver.IntegrityError
