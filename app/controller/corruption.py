@@ -42,17 +42,19 @@ class HashComparison:
         # A member that does not report the alarm yet is still catching up.
         voters = {member: each for member, each in facts.statuses.items() if each.member in voter_ids and each.corrupt}
         compared = (len(voter_ids), frozenset((each.member, each.revision) for each in voters.values()))
-
-        def compare() -> None:
-            try:
-                self._compare(voters, len(voter_ids))
-                self._compared.add(compared)
-            except EtcdError as error:
-                _log.warning("can't compare the members' data, will retry: %s", error)
-
         if len(voters) > 1 and compared not in self._compared:
-            self._thread = threading.Thread(target=compare, name="compare-hashes", daemon=True)
+            self._compared.add(compared)
+            self._thread = threading.Thread(
+                target=self._try_to_compare, args=(voters, len(voter_ids)), name="compare-hashes", daemon=True
+            )
             self._thread.start()
+
+    def _try_to_compare(self, voters: Mapping[int, Status], voter_count: int) -> None:
+        try:
+            self._compare(voters, voter_count)
+        except EtcdError as error:
+            _log.warning("can't compare the members' data, will retry: %s", error)
+            self._compared.clear()
 
     def _compare(self, voters: Mapping[int, Status], voter_count: int) -> None:
         """Raise an alarm for each damaged member, which the controller then replaces. Clear the alarm if there is none.
@@ -65,7 +67,7 @@ class HashComparison:
         current = hashes[first]
         is_unanimous = [*hashes.values()] == [current] * voter_count
         if is_unanimous:
-            # The compaction has deleted the damaged revision, so only the hashes of that compaction can still show it.
+            # The damaged revision is deleted or outdated, so only the hashes of the last compaction can still show it.
             hashes = {member: client.hash(current.compacted_revision) for member, client in clients.items()}
         if damaged := _outvoted(hashes, voter_count):
             _log.warning("the data of %s differ from the majority's", pod_names(damaged))
@@ -74,6 +76,7 @@ class HashComparison:
         elif is_unanimous:
             _log.warning("clearing the alarm CORRUPT, because no damaged data are left: all members have the same hash")
             clients[first].disarm("CORRUPT", 0)
+            self._compared.clear()  # a check that is in progress may raise the alarm again before the next pass
             # Otherwise etcd's next check would compare the old hashes, and raise the alarm again.
             with suppress(CompactedError):
                 clients[first].compact(current.revision)

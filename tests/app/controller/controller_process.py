@@ -35,8 +35,8 @@ def patched_rules(rules):
 class InlineThread:
     """A thread that does its work in the controller's greenlet, so that schedules can be repeated."""
 
-    def __init__(self, target, **_):
-        self.start, self.is_alive = target, lambda: False
+    def __init__(self, target, args, **_):
+        self.start, self.is_alive = lambda: target(*args), lambda: False
 
 
 class SimulatedClient:

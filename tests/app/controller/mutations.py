@@ -156,6 +156,7 @@ SOURCE_EDITS = {
     "an alarm is cleared only if all voters agree": (corruption, "elif is_unanimous:", "else:"),
     "a compaction's hash can show deleted damage": (corruption, "hash(current.compacted_revision)", "hash()"),
     "a compaction follows a cleared alarm": (corruption, "clients[first].compact(current.revision)", "pass"),
+    "an alarm that returns is a new one": (corruption, "self._compared.clear()  # a check", "# a check"),
     "no learner is promoted while the damaged member is unknown": (
         reconcile,
         "    if quorum.corrupt == {0}:\n        return None",
@@ -230,6 +231,7 @@ SCRIPTS = {
     "an alarm is cleared only if all voters agree": scripts.volume_lost_during_alarm,
     "a compaction's hash can show deleted damage": scripts.late_hash_of_deleted_damage,
     "a compaction follows a cleared alarm": scripts.restart_after_deleted_damage,
+    "an alarm that returns is a new one": scripts.alarm_returns_at_once,
     "no learner is promoted while the damaged member is unknown": scripts.volume_lost_during_alarm,
 }
 FOUND_AT_RANDOM = [rule for rule in [*FLAGS, *SOURCE_EDITS] if rule not in SCRIPTS]

@@ -117,6 +117,15 @@ def restart_after_deleted_damage(world, controller, _):
         raise ViolationError("the deleted damage still disturbs the cluster")
 
 
+def alarm_returns_at_once(world, controller, _):
+    """As above, but a check that was in progress raises the alarm again, before the controller has seen it gone."""
+    cluster, _, missing = _miss_check(world, controller, is_deleted=True)
+    _restart(missing)
+    _run_until(controller, lambda: not cluster.alarms)
+    cluster.alarms.add(0)
+    _settle(world, controller)
+
+
 def late_hash_of_deleted_damage(world, controller, _):
     """The damaged revision is deleted, but the follower has its hash after all. No check of etcd's is needed."""
     cluster, damaged, _ = _miss_check(world, controller, is_deleted=True)

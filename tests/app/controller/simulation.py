@@ -304,7 +304,9 @@ class World:
                 )
                 statuses = {each.member: Status(each.id, cluster.id, leader.member_id, 0) for each in current_list}
                 for member in self.members:
-                    if member.can_answer() and member.data_dir in data_dirs and member.number in statuses:
+                    # A member reports an alarm only after it has applied the compactions before it.
+                    is_current = member.data_dir in data_dirs and member.data_dir.last_compaction == cluster.compactions
+                    if member.can_answer() and is_current and member.number in statuses:
                         statuses[member.number] = replace(
                             statuses[member.number], revision=member.data_dir.revision, corrupt=quorum.corrupt
                         )

@@ -97,7 +97,7 @@ def _raise_alarm_that_names_nobody(deployment, later_increments):
     if later_increments:
         count(later_increments)
     _compact(restarted)
-    count_each(other=1)
+    count_each(other=1)  # so that there is a newer revision to compact
     kubernetes.delete_pod(restarted)
     wait_until(lambda: has_leader(restarted), "the member has restarted")
     if is_leader(restarted):  # only the leader checks, and only the compactions whose hashes it has
