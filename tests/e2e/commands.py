@@ -116,7 +116,7 @@ def counting(system, title, *, may_fail=False):
     assert may_fail or not failures, failures
 
 
-PREVIOUS_RELEASE = "f969befe"  # 1.7.0
+PREVIOUS_RELEASE = "4e749d9d"  # 1.7.1
 
 
 CONNECT = """
