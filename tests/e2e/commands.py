@@ -1,11 +1,13 @@
 """Helpers that run commands in a checkout as users do, and that check pods and client answers."""
 
 import json
+import math
 import os
 import shutil
 import signal
 import subprocess
 import sys
+import time
 import uuid
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -47,6 +49,13 @@ def listed_total(system) -> int:
     command = [sys.executable, "-m", "cli", "counters", "--output=json", f"--namespace={system.namespace}"]
     counters = json.loads(run(command, KUBECONFIG=str(system.layout.kubeconfig)))["counters"]
     return next(each["value"] for each in counters if each["name"] == "")
+
+
+def wait_for_upload(read_offsite):
+    """Wait for an upload that has begun after this call. `read_offsite` returns the state of the bucket's copy."""
+    called_at = time.monotonic()
+    # A replica may report an age that it has read a second earlier.
+    wait_for("an upload", lambda: time.monotonic() - called_at > (read_offsite().get("age") or math.inf) + 2)
 
 
 def run_and_kill(command, condition, folder=CHECKOUT, **environment):

@@ -1,10 +1,8 @@
 """The runbook's commands as printed, on two clusters that share a bucket. OLD is the cluster of all other tests."""
 
-import math
 import os
 import re
 import sys
-import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -20,7 +18,7 @@ from local.layout import find_layout
 from ops import pulumi_cli
 from ops.target import local_target
 from tests.docs.pages import ROOT, RUNBOOK, script, steps
-from tests.e2e.commands import CHECKOUT, copy_of_checkout, run
+from tests.e2e.commands import CHECKOUT, copy_of_checkout, run, wait_for_upload
 from tests.e2e.conftest import CLUSTER
 from tools.waiting import wait_for
 
@@ -148,10 +146,7 @@ def bucket_of(cluster):
 
 
 def wait_until_uploaded(cluster):
-    """Wait for an upload that has begun after this call."""
-    called_at = time.monotonic()
-    # The replica may report an age that it has read a second earlier.
-    wait_for("an upload", lambda: (bucket_of(cluster).get("age") or math.inf) + 2 < time.monotonic() - called_at)
+    wait_for_upload(lambda: bucket_of(cluster))
 
 
 def count_before_failover():
@@ -227,7 +222,7 @@ def test_stack_fails_over_and_back_with_pulumi(operator, volume):
     count_before_failover()
     assert '"The cluster is gone"' in operator.run(f"pulumi config set context {NEW} && ! pulumi up")
     operator.follow("Forget a deployment", 1, 3)
-    assert "orders" in operator.follow("The cluster is gone", 4, 6)
+    assert "orders" in operator.follow("The cluster is gone", 4, 7)
     count_in_both_clusters()
 
     operator.remove(OLD)
