@@ -4,8 +4,7 @@
 # and the pods' own labels `app.kubernetes.io/name` and `app.kubernetes.io/part-of`, which distinguish our etcd from
 # others. The label `cluster` is needed only if the metrics come from several clusters.
 #
-# critical: clients get no numbers, may get duplicates, or are one failure away from that. Page the on-call engineer.
-# warning: a problem lasts longer than the system takes to heal itself. Investigate it the same day.
+# Page the on-call engineer for critical alerts, and investigate warnings the same day. docs/alerts.md defines both.
 groups:
   # The objectives: 99.9 % of increments succeed, and 99 % of increments finish within 0.25 s.
   - name: ha-counter objectives
