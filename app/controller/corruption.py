@@ -17,7 +17,7 @@ from controller.decision import pod_names
 from controller.facts import Facts
 from controller.members import Members
 from etcd.errors import CompactedError, EtcdError
-from etcd.member import DataHash
+from etcd.member import DataHash, MemberClient
 from etcd.status import Status
 
 _log = logging.getLogger(__name__)
@@ -63,6 +63,8 @@ class HashComparison:
         """
         clients = {member: self._members.client_of(member) for member in voters}
         hashes = {member: client.hash() for member, client in clients.items()}
+        if not _cover_same_writes(hashes, clients):
+            return  # a revision has changed, so `run` compares again if the alarm still stands
         first = min(voters)
         current = hashes[first]
         is_unanimous = [*hashes.values()] == [current] * voter_count
@@ -82,9 +84,27 @@ class HashComparison:
                 clients[first].compact(current.revision)
 
 
+def _cover_same_writes(hashes: Mapping[int, DataHash], clients: Mapping[int, MemberClient]) -> bool:
+    """Return whether all members had applied the same writes when they computed these hashes.
+
+    Reporting the alarm does not prove that. A lagging member may report an earlier alarm, or the alarm may be cleared
+    between two hashes. In both cases, a member is past its hash's revision once it has caught up.
+    """
+    if len({each.revision for each in hashes.values()}) == 1:
+        return True
+    return all(clients[member].revision() == each.revision for member, each in hashes.items())
+
+
 def _outvoted(hashes: Mapping[int, DataHash], voter_count: int) -> set[int]:
     """Return the members whose hash contradicts a majority of the voters."""
     [(common, votes)] = Counter(hashes.values()).most_common(1)
     if 2 * votes <= voter_count:
         return set()
-    return {member for member, each in hashes.items() if each.is_comparable_to(common) and each != common}
+    return {member for member, each in hashes.items() if _contradicts(each, common)}
+
+
+def _contradicts(own: DataHash, common: DataHash) -> bool:
+    """Return whether two hashes that cover the same writes show different data."""
+    if own.revision != common.revision:
+        return True  # damage has changed the outcome of a transaction's condition
+    return own.compacted_revision == common.compacted_revision and own.value != common.value

@@ -27,9 +27,6 @@ class DataHash(NamedTuple):
     compacted_revision: int
     revision: int
 
-    def is_comparable_to(self, other: "DataHash") -> bool:
-        return (self.compacted_revision, self.revision) == (other.compacted_revision, other.revision)
-
 
 class MemberClient:
     """A client for one member at a time. It fails over to the next endpoint, if any, when a call fails. Thread-safe.
@@ -141,6 +138,10 @@ class MemberClient:
         """Return the number in the key `epoch`. Also raises UnreadableKeyError."""
         pairs = self.read(rpc.RangeRequest(key=keys.EPOCH)).kvs
         return keys.epoch_in(pairs[0].value).number if pairs else FIRST_EPOCH
+
+    def revision(self) -> int:
+        """Return the member's revision from a linearizable read, for which it first applies all committed writes."""
+        return int(self.read(rpc.RangeRequest(key=keys.EPOCH, count_only=True)).header.revision)
 
     def begin_first_epoch(self) -> None:
         """Write the key `epoch` of a new cluster, unless the cluster has one already."""

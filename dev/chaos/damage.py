@@ -6,7 +6,10 @@ from pathlib import Path
 
 # Matches the unnamed counter's total in etcd's database file: the etcd key `n/`, three numeric fields, and the
 # length-prefixed value.
-_TOTAL = re.compile(rb"\x0a\x02n/\x10[\x80-\xff]*.\x18[\x80-\xff]*.\x20[\x80-\xff]*.\x2a.([1-9]\d*)", re.DOTALL)
+_TOTAL = re.compile(
+    rb"\x0a\x02n/\x10[\x80-\xff]*.\x18(?P<mod_revision>[\x80-\xff]*.)\x20[\x80-\xff]*.\x2a.(?P<value>[1-9]\d*)",
+    re.DOTALL,
+)
 
 
 def lower_total(database: Path) -> None:
@@ -17,5 +20,12 @@ def lower_total(database: Path) -> None:
     """
     with database.open("r+b") as file, mmap(file.fileno(), 0) as content:
         for total in _TOTAL.finditer(content):
-            first, end = total.span(1)
+            first, end = total.span("value")
             content[first + 1 : end] = bytes(end - first - 1).replace(b"\0", b"0")
+
+
+def change_mod_revision(database: Path) -> None:
+    """Flip a bit in the total's `mod_revision`, so that a transaction that compares it fails on this member alone."""
+    with database.open("r+b") as file, mmap(file.fileno(), 0) as content:
+        for total in _TOTAL.finditer(content):
+            content[total.start("mod_revision")] ^= 1

@@ -51,10 +51,20 @@ class SimulatedClient:
         if not (self.member.can_answer() and self.member.is_running):
             raise EtcdUnavailableError("no answer")
         self.has_hashed = True
+        self.process.hash_count += 1
         return self.member.data_dir.hash(revision)
+
+    def revision(self):
+        self.process.hang()
+        for cluster, leader, data_dirs in self.world.quorums():
+            if self.member.can_answer() and self.member.data_dir in data_dirs:
+                cluster.replicate(leader, self.member.data_dir)
+                return self.member.data_dir.data_revision
+        raise EtcdUnavailableError("no quorum")
 
     def raise_alarm(self, _, member_id):
         for cluster, _, _ in self.world.quorums():
+            self.world.check_raised_alarm(cluster, member_id)
             cluster.alarms.add(member_id)
 
     def disarm(self, _, member_id):
@@ -77,7 +87,7 @@ class ControllerProcess(greenlet):
         # The whole world is observed atomically, when the controller first reads the reports in a pass. `observation`
         # is None until then.
         self.observation, self.is_observation_current = None, False
-        self.decision = None
+        self.decision, self.hash_count = None, 0
         kubernetes = SimpleNamespace(
             namespace="",
             read_record=self.read_record,

@@ -8,6 +8,9 @@ from controller.record import RequestKind
 from tests.app.controller.controller_process import patched_rules
 from tests.app.controller.simulation import EVENTS, ViolationError, World, restore_copies
 
+# Values for `DataDir.corruption`.
+_WRONG_REVISION, _WRONG_VALUE = 1, 2
+
 
 def run_script(script, rules):
     """Run a script on a cluster of five healthy members, and then let both controllers continue."""
@@ -74,7 +77,7 @@ def old_copy_after_corruption(world, controller, _):
     _settle(world, controller)
 
 
-def _miss_check(world, controller, *, is_deleted=False):
+def _miss_check(world, controller, corruption=_WRONG_VALUE, *, is_deleted=False):
     """Damage the leader of three members, and have a follower miss etcd's check. Return the cluster and both members.
 
     With `is_deleted`, the damage is in an old revision, which the compaction deletes.
@@ -85,10 +88,9 @@ def _miss_check(world, controller, *, is_deleted=False):
     [(cluster, leader, data_dirs)] = world.quorums()
     damaged, missing, _ = sorted(world.members[:3], key=lambda member: member.data_dir is not leader)
     cluster.compactions += 1
-    for data_dir in data_dirs:
-        cluster.replicate(leader, data_dir)
+    _catch_up(world)
     world.corrupt_member = damaged.number
-    leader.corruption, leader.deleted_corruption = (0, 1) if is_deleted else (1, 0)
+    leader.corruption, leader.deleted_corruption = (0, corruption) if is_deleted else (corruption, 0)
     cluster.compare_hashes(leader, [each for each in data_dirs if each is not missing.data_dir])
     assert cluster.alarms == {0}
     return cluster, damaged, missing
@@ -135,16 +137,56 @@ def late_hash_of_deleted_damage(world, controller, _):
         raise ViolationError("an alarm is cleared while the member with the damaged disk votes")
 
 
-def lagging_hash(world, controller, _):
-    """With five members, a healthy one is at another revision when it is hashed. It is not taken for a damaged one."""
-    world.run_event("count")
+def diverged_revision(world, controller, _):
+    """The damage has left the leader one revision behind, and the follower has restarted. The leader is replaced."""
+    _, _, missing = _miss_check(world, controller, _WRONG_REVISION)
+    _restart(missing)
+    _settle(world, controller)
+
+
+def _catch_up(world):
     [(cluster, leader, data_dirs)] = world.quorums()
     for data_dir in data_dirs:
         cluster.replicate(leader, data_dir)
-    EVENTS["corrupt a value"](world, world.members[2])
-    world.members[1].data_dir.revision -= 1
+
+
+def _raise_alarm_among_five(world):
+    """Damage etcd-2 of five members, and raise an alarm that names nobody. Return the cluster."""
+    world.run_event("count")
+    _catch_up(world)
+    world.corrupt_member, world.members[2].data_dir.corruption = 2, _WRONG_VALUE
+    [cluster] = world.clusters
     cluster.alarms.add(0)
+    return cluster
+
+
+def lagging_hash(world, controller, _):
+    """A healthy member lags, and still reports an earlier alarm. It is not taken for a damaged one."""
+    cluster = _raise_alarm_among_five(world)
+    world.members[1].data_dir.revision -= 1
     _run_until(controller, lambda: cluster.alarms != {0})
+    _settle(world, controller)
+
+
+def _clear_alarm_after_first_hash(world, controller):
+    cluster = _raise_alarm_among_five(world)
+    _run_until(controller, lambda: controller.hash_count == 1)
+    cluster.alarms.clear()
+    return cluster
+
+
+def write_between_hashes(world, controller, _):
+    """The alarm is cleared after a healthy member's hash, and a client counts. That member is not replaced."""
+    _clear_alarm_after_first_hash(world, controller)
+    world.run_event("count")
+    _catch_up(world)
+    _settle(world, controller)
+
+
+def compaction_between_hashes(world, controller, _):
+    """As above, but etcd compacts, which changes the hashes and not the revision."""
+    _clear_alarm_after_first_hash(world, controller).compactions += 1
+    _catch_up(world)
     _settle(world, controller)
 
 

@@ -27,11 +27,16 @@ class DataDir:
     hashed_compaction: int = 0  # the last compaction whose hash etcd knows; 0 after a restart
     deleted_corruption: int = 0  # a corrupted value in an old revision, which only the last compaction's hash shows
 
+    @property
+    def data_revision(self):
+        """Return the revision that etcd reports. Each odd corruption has made a transaction fail on this member."""
+        return self.revision - self.corruption % 2
+
     def hash(self, revision=0):
         """Return the hash of the current data, or up to the last compaction. Compactions stand for their revisions."""
         if revision and revision == self.hashed_compaction:
             return DataHash(hash((revision, self.corruption, self.deleted_corruption)), revision - 1, revision)
-        covered = self.last_compaction, revision or self.revision
+        covered = self.last_compaction, revision or self.data_revision
         return DataHash(hash((covered, self.corruption)), *covered)
 
 

@@ -308,7 +308,7 @@ class World:
                     is_current = member.data_dir in data_dirs and member.data_dir.last_compaction == cluster.compactions
                     if member.can_answer() and is_current and member.number in statuses:
                         statuses[member.number] = replace(
-                            statuses[member.number], revision=member.data_dir.revision, corrupt=quorum.corrupt
+                            statuses[member.number], revision=member.data_dir.data_revision, corrupt=quorum.corrupt
                         )
         answering = [
             member
@@ -444,6 +444,12 @@ class World:
                 pass  # a scale-down, which a controller that hangs may apply after the size has been raised again
             case Remove(member_id) if self.corrupt_member not in (None, listed_by_id[member_id].member):
                 raise ViolationError("a member with correct data is replaced, and not the one with wrong data")
+
+    def check_raised_alarm(self, cluster, member_id):
+        """Check that the controller's comparison has named the member with wrong data."""
+        accused = cluster.voters().get(member_id)
+        if accused is not None and self.corrupt_member not in (None, accused):
+            raise ViolationError("an alarm is raised for a member with correct data")
 
     def check_cleared_alarm(self, cluster):
         """Check that the members count on the same data after the controller's comparison has cleared an alarm."""

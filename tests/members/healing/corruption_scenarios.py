@@ -3,7 +3,7 @@
 import time
 from contextlib import suppress
 
-from chaos.damage import lower_total
+from chaos.damage import change_mod_revision, lower_total
 from etcd.errors import EtcdError
 from etcd.member import MemberClient
 from member.data_dir import database_in
@@ -60,7 +60,7 @@ def changed_total_without_majority(deployment, rng):
 def restart_before_check(deployment, rng):
     """A total changes on a disk, and a healthy member forgets its hash. Only the damaged member is replaced."""
     member_ids = [member_id_of(member) for member in range(3)]
-    damaged = _raise_alarm_that_names_nobody(deployment, later_increments=0)
+    damaged = _raise_alarm_that_names_nobody(deployment, lower_total)
     started_at = time.monotonic()
     wait_until(lambda: not _alarms(), "the alarm is cleared")
     print(f"the alarm is cleared after {time.monotonic() - started_at:.1f} s")
@@ -74,7 +74,7 @@ def restart_before_check(deployment, rng):
 def restart_after_deleted_damage(deployment, rng):
     """As above, but the compaction deletes the damaged revision. All members have the same data, and all stay."""
     member_ids = [member_id_of(member) for member in range(3)]
-    _raise_alarm_that_names_nobody(deployment, later_increments=1)
+    _raise_alarm_that_names_nobody(deployment, lower_total, before_compaction=1)
     passed_checks = _passed_checks(deployment)
     wait_until(lambda: not _alarms(), "the alarm is cleared")
     assert count(1).value == _TOTAL + 2
@@ -83,20 +83,34 @@ def restart_after_deleted_damage(deployment, rng):
     assert_equal_data()
 
 
-def _raise_alarm_that_names_nobody(deployment, later_increments):
+def diverged_revision(deployment, rng):
+    """An increment fails on the damaged member alone, which stays a revision behind. Only that member is replaced."""
+    member_ids = [member_id_of(member) for member in range(3)]
+    damaged = _raise_alarm_that_names_nobody(deployment, change_mod_revision, after_compaction=1)
+    wait_until(lambda: not _alarms(), "the alarm is cleared")
+    assert count(1).value == _TOTAL + 2
+    wait_until_healthy(deployment)
+    assert [member for member in range(3) if member_id_of(member) != member_ids[member]] == [damaged]
+    assert_equal_data()
+
+
+def _raise_alarm_that_names_nobody(deployment, damage, *, before_compaction=0, after_compaction=0):
     """Damage a follower, and restart the other one between a compaction and its check. Return the damaged member.
 
-    The damaged member is down until then, so that no check can come too early.
+    The damaged member is down until then, so that no check can come too early. Meanwhile, the total gets the given
+    numbers of increments before and after the compaction.
     """
     kubernetes = deployment.kubernetes
     leader, damaged, restarted = sorted(range(3), key=lambda member: not is_leader(member))
     count(_TOTAL)
     copy_volume(deployment, damaged)  # returns once the total is on the disk
     kubernetes.lose_node(damaged, keeps_volume=True)
-    lower_total(database_in(kubernetes.pods[damaged].data_dir))
-    if later_increments:
-        count(later_increments)
+    damage(database_in(kubernetes.pods[damaged].data_dir))
+    if before_compaction:
+        count(before_compaction)
     _compact(restarted)
+    if after_compaction:
+        count(after_compaction)
     count_each(other=1)  # so that there is a newer revision to compact
     kubernetes.delete_pod(restarted)
     wait_until(lambda: has_leader(restarted), "the member has restarted")
@@ -146,4 +160,5 @@ CORRUPTION_SCENARIOS = (
     changed_total_without_majority,
     restart_before_check,
     restart_after_deleted_damage,
+    diverged_revision,
 )

@@ -28,6 +28,7 @@ _ALWAYS = (
     "changed_total",
     "restart_before_check",
     "restart_after_deleted_damage",
+    "diverged_revision",
     "changed_etcd_version",
     "full_512_mebibytes",
     "restore_without_space",
