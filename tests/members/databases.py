@@ -22,7 +22,7 @@ from tools.folders import cache_root
 
 
 class SQLite:
-    """SQLite, for which the recipe has its own `execute`."""
+    """SQLite, on which the recipe runs unchanged."""
 
     name, driver = "SQLite", sqlite3
 
@@ -48,18 +48,19 @@ class Server:
     def __init__(self, folder):
         self.folder = folder
 
-    def execute(self, statement, *values):
-        """Do what the recipe's `execute` does, as the page tells users to write it."""
-        with self.connect(autocommit=True) as database, database.cursor() as cursor:
-            cursor.execute(statement.replace("?", "%s"), values)
-            return [*cursor.fetchall()] if cursor.description else []
+    def execute(self, statement):
+        with self.connect() as database, database.cursor() as cursor:
+            cursor.execute(statement)
+            database.commit()
 
     def clear(self):
         self.execute("DROP TABLE IF EXISTS orders")
 
     def is_ready(self):
         with suppress(self.driver.OperationalError):
-            return self.execute("SELECT 1")
+            self.execute("SELECT 1")
+            return True
+        return False
 
 
 class PostgreSQL(Server):
@@ -71,8 +72,8 @@ class PostgreSQL(Server):
 
         return psycopg
 
-    def connect(self, **options):
-        return self.driver.connect(host=str(self.folder), port=5432, user="shop", dbname="postgres", **options)
+    def connect(self):
+        return self.driver.connect(host=str(self.folder), port=5432, user="shop", dbname="postgres")
 
     def analyze(self):
         self.execute("ANALYZE orders")
@@ -93,9 +94,9 @@ class PostgreSQL(Server):
 class MariaDB(Server):
     name, driver = "MariaDB", pymysql
 
-    def connect(self, **options):
+    def connect(self):
         socket = f"{self.folder}/socket"
-        return pymysql.connect(unix_socket=socket, user="root", database="test", ssl_disabled=True, **options)
+        return pymysql.connect(unix_socket=socket, user="root", database="test", ssl_disabled=True)
 
     def analyze(self):
         self.execute("ANALYZE TABLE orders")

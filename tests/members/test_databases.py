@@ -1,6 +1,5 @@
 """The recipe "No gaps" of docs/numbers.md on each database, with only the changes that the page lists."""
 
-import ast
 import re
 import uuid
 from concurrent.futures import ThreadPoolExecutor
@@ -25,6 +24,13 @@ MAX_WORK = 200
 
 # The parts of the table's definition that may differ between databases, by their first word.
 PRINTED = {"id": "id INTEGER", "series": "series TEXT", "ON": "ON orders (series, id, number) WHERE number IS NULL"}
+
+# The connection, the placeholder and the exception of a server's driver.
+DRIVER_CHANGES = {
+    'sqlite3.connect("shop.db", timeout=30)': "server.connect()",
+    "execute(statement, values)": 'execute(statement.replace("?", "%s"), values)',
+    "sqlite3.IntegrityError": "server.driver.IntegrityError",
+}
 
 
 def changes_for(name):
@@ -53,17 +59,19 @@ def shop(database, own_cluster, replica, tmp_path, monkeypatch):
     for prefix in ("n/", "k"):
         own_cluster.etcdctl("del", "--prefix", prefix)
     code, names = example("No gaps", replica), {}
-    for ported in changes_for(database.name):
-        printed = PRINTED[ported.split()[0]]
+    changes = {PRINTED[ported.split()[0]]: ported for ported in changes_for(database.name)}
+    if isinstance(database, databases.Server):
+        changes |= DRIVER_CHANGES
+        names["server"] = database
+    for printed, ported in changes.items():
         assert code.count(printed) == 1
         code = code.replace(printed, ported)
-    module = ast.parse(code.replace("sqlite3.IntegrityError", "IntegrityError"))
-    names["IntegrityError"] = database.driver.IntegrityError
-    if isinstance(database, databases.Server):
-        module.body = [node for node in module.body if getattr(node, "name", "") != "execute"]
-        names["execute"] = database.execute
-    retry(exec, compile(module, "numbers.md", "exec"), names)
+    retry(exec, code, names)
     return names
+
+
+def test_order_and_its_number_are_committed(shop):
+    assert numbers_of(shop, "tea") == [1]
 
 
 def test_workers_leave_no_gaps_in_similar_series(shop, replica):

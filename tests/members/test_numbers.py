@@ -2,6 +2,7 @@
 
 import json
 import random
+import re
 import shutil
 import sqlite3
 import subprocess
@@ -23,6 +24,7 @@ from etcd.keys import UNKNOWN_RESULT, result_key
 from etcd.member import MemberClient
 from etcd.operations import put
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
+from tests.docs.pages import ROOT
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.local_run import running
 from tests.members.misbehaving_proxy import FAULTS, misbehaving_proxy
@@ -204,7 +206,43 @@ def test_returned_ticket_is_not_held_again(replica):
     assert [retry(shop["sell"], uuid.uuid4()) for _ in range(2)] == [3, None]
 
 
-def test_table_from_1_7_0_needs_no_change(replica):
+def test_each_partial_return_frees_a_seat(replica):
+    shop = run_example("Sell 500 tickets", replica)  # the example sells ticket 1
+    shop["TICKETS"] = 5
+    assert retry(shop["sell"], uuid.uuid4(), 4) == 5
+
+    for return_key in [uuid.uuid4(), uuid.uuid4()] * 2:  # each is retried
+        retry(shop["take_back"], return_key)
+
+    assert [retry(shop["sell"], uuid.uuid4()) for _ in range(3)] == [6, 7, None]
+
+
+def test_retry_keeps_ticket_after_limit_is_lowered(replica, caplog):
+    shop, key = run_example("Sell 500 tickets", replica), uuid.uuid4()
+    assert [retry(shop["sell"], key, 4) for _ in range(2)] == [5, 5]
+    assert caplog.messages == []
+
+    shop["TICKETS"] = 2
+
+    assert [retry(shop["sell"], key, 4), retry(shop["sell"], uuid.uuid4())] == [5, None]
+    assert "got ticket 5 of 2: TICKETS was lowered" in caplog.text
+
+
+def test_retry_reports_dropped_limit(replica, caplog):
+    with misbehaving_proxy(replica) as proxy:
+        shop, key = run_example("Sell 500 tickets", proxy.url), uuid.uuid4()
+        shop["TICKETS"], proxy.drops_query, proxy.faults = 1, True, [FAULTS["no response"]]
+        retry(shop["sell"], key)
+
+    [record] = caplog.records
+    assert record.levelname == "ERROR"
+    assert f"{key} got ticket 2 of 1" in record.message
+    assert "dropped `limit`" in record.message
+
+
+def test_upgrade_step_keeps_table_from_1_7_0(replica):
+    step = re.search(r"Replace\s+`(\w+)` with `(\w+)` in the code", (ROOT / "docs/upgrading.md").read_text())
+    code, shop = example("No gaps", replica).replace(*step.groups()), {}
     with closing(sqlite3.connect("shop.db")) as database:
         database.executescript("""
             CREATE TABLE orders (
@@ -215,7 +253,9 @@ def test_table_from_1_7_0_needs_no_change(replica):
         """)
         definition = database.execute("SELECT sql FROM sqlite_master").fetchall()
 
-        assert numbers_of(run_example("No gaps", replica), "tea") == [41, 42, 43]
+        retry(exec, code, shop)
+
+        assert numbers_of(shop, "tea") == [41, 42, 43]
         assert database.execute("SELECT sql FROM sqlite_master").fetchall() == definition
 
 
