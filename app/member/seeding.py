@@ -61,6 +61,7 @@ def begin_epoch(member: MemberSettings, data_dir: DataDir, order: Begin) -> None
         keep_receipts(etcd)
         # A rollback skips the journal, which has the increments after the snapshot.
         if order.source not in ("", OWN_DATA, ASIDE_DATA) and not order.back:
+            # Replay the journal as it arrives, because the volume may have no space for it beside the databases.
             lines = web.read_lines(f"{member.backup_url}/journals/{order.source}", _DOWNLOAD_TIMEOUT, member.identity)
             last_counted = max(last_counted, etcd.replay_journal(lines))
             steps.log("replaying the journal")
