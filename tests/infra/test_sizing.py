@@ -24,13 +24,27 @@ def warnings_for(settings, monkeypatch):
     return warnings
 
 
-def test_defaults_and_checklist_fit_together(monkeypatch):
+def sizes_in(page):
+    """Return the settings that a page's text suggests in the form `key: size`."""
+    return dict(re.findall(r"`(\w+): (\d+[MG]i)`", (ROOT / "docs" / page).read_text()))
+
+
+def capacity_of(sizes):
+    return database_capacity(in_bytes(sizes["etcdStorage"]), sizes["etcdMemoryLimit"])
+
+
+def with_many_clients(sizes):
+    return sizes | {"etcdMemoryLimit": str(2 * in_bytes(sizes.get("etcdStorage", "1Gi")))}
+
+
+def test_suggested_sizes_raise_no_warning(monkeypatch):
     page = (ROOT / "docs/production.md").read_text()
-    checklist = yaml.safe_load(page.partition("```yaml\n")[2].partition("```")[0])["config"]
-    sizes = {key.partition(":")[2]: value for key, value in checklist.items() if re.search("Storage|Memory", key)}
-    larger = dict(re.findall(r"`(\w+): (\d+Gi)`", page))
-    assert larger.items() >= LARGE.items()
-    assert [warnings_for(settings, monkeypatch) for settings in ({}, sizes, sizes | larger)] == [[], [], []]
+    config = yaml.safe_load(page.partition("```yaml\n")[2].partition("```")[0])["config"]
+    checklist = {key.partition(":")[2]: value for key, value in config.items() if re.search("Storage|Memory", key)}
+    assert sizes_in("production.md").items() >= LARGE.items()
+    for sizes in ({}, checklist, checklist | sizes_in("production.md"), sizes_in("performance.md")):
+        assert warnings_for(sizes, monkeypatch) == []
+        assert warnings_for(with_many_clients(sizes), monkeypatch) == []
 
 
 def test_rates_of_checklist_follow_the_rule():
@@ -49,16 +63,18 @@ def test_shop_with_flash_sale_fits_the_defaults():
     assert planned_bytes(orders + sale, sale, counters=1) < database_capacity(in_bytes("1Gi"), "1Gi")
 
 
-def test_sizes_of_the_rule_raise_no_warning(monkeypatch):
-    keys = ("etcdMemoryRequest", "etcdStorage", "backupMemoryLimit", "snapshotStorage")
-    sizes = {key: str(1_000_000 * bytes_per_entry(key)) for key in keys}
-    assert warnings_for(sizes | {"etcdMemoryLimit": sizes["etcdMemoryRequest"]}, monkeypatch) == []
+@pytest.mark.parametrize("entries", [1_000_000, 2_600_000])
+def test_sizes_of_the_rule_raise_no_warning(monkeypatch, entries):
+    factors = dict(re.findall(r"`(\w+)`: (\d+) times the capacity", (ROOT / "docs/performance.md").read_text()))
+    planned = {key: str(entries * bytes_per_entry(key)) for key in ("etcdMemoryRequest", "etcdStorage")}
+    planned["etcdMemoryLimit"] = planned["etcdMemoryRequest"]
+    for sizes in (planned, with_many_clients(planned)):
+        backup = {key: str(int(factor) * capacity_of(sizes)) for key, factor in factors.items()}
+        assert warnings_for(sizes | backup, monkeypatch) == []
 
 
-def test_largest_sizes_reach_the_ceiling(monkeypatch):
-    largest = dict(re.findall(r"`(\w+): (\d+Gi)`", (ROOT / "docs/performance.md").read_text()))
-    assert database_capacity(in_bytes(largest["etcdStorage"]), largest["etcdMemoryLimit"]) == in_bytes("1Gi")
-    assert warnings_for(largest, monkeypatch) == []
+def test_sizes_for_the_ceiling_reach_it():
+    assert 0 <= in_bytes("1Gi") - capacity_of(sizes_in("performance.md")) < in_bytes("1Mi")
 
 
 @pytest.mark.parametrize(
