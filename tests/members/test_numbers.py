@@ -123,8 +123,8 @@ def test_order_gets_no_number_that_ignores_above(replica):
     store_order(shop, 41999)
     add_order(shop)
     answers = [json_answer({"value": 2}), json_answer({"value": 42000})]
-    with FakeHttpServer({"POST /increment/orders?above=41999": answers}) as old_and_new_replica:
-        shop["COUNTER"] = old_and_new_replica.url
+    with FakeHttpServer({"POST /increment/orders?above=41999": answers}) as proxy:
+        shop["COUNTER"] = proxy.url
         shop["number_orders"]()
     assert stored_numbers() == [1, 41999, 42000]
 
@@ -321,10 +321,10 @@ def test_old_count_is_continued(replica, capsys, last):
 
 def test_old_count_fails_if_above_is_ignored():
     with (
-        FakeHttpServer({"POST /increment/orders?above=41999": json_answer({"value": 41999})}) as earlier_release,
-        pytest.raises(RuntimeError, match="ignores `above`"),
+        FakeHttpServer({"POST /increment/orders?above=41999": json_answer({"value": 41999})}) as proxy,
+        pytest.raises(RuntimeError, match="dropped `above`"),
     ):
-        run_example("Continue an old count", earlier_release.url)
+        run_example("Continue an old count", proxy.url)
 
 
 def test_old_count_reports_previously_counted_key(replica):
