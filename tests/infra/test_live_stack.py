@@ -76,16 +76,25 @@ def test_unknown_context_is_rejected_and_not_remembered(preview, tmp_path):
 SMALL = {"etcdStorage": "256Mi", "snapshotStorage": "500M"}
 
 
+def size_of(claim):
+    return claim["spec"]["resources"]["requests"]["storage"]
+
+
 def test_live_stack_keeps_small_volumes():
     stashed = {name: {key: SMALL.get(key, value) for key, value in values.items()} for name, values in FIRST.items()}
 
-    run_program({**dev_config(), **SMALL}, stashed=stashed)
+    run = run_program({**dev_config(), **SMALL}, stashed=stashed)
+
+    workloads = [run.find("kubernetes:apps/v1:StatefulSet", name).inputs for name in ("etcd", "nfs")]
+    assert [size_of(*each["spec"]["volumeClaimTemplates"]) for each in workloads] == ["256Mi", "500M"]
 
 
 def test_stack_of_earlier_release_keeps_small_claim():
     config = {**dev_config(), "snapshotVolume": "claim", "snapshotStorage": "500M"}
 
-    run_program(config, stashed={"fixed-settings": FIRST["fixed-settings"]})
+    run = run_program(config, stashed={"fixed-settings": FIRST["fixed-settings"]})
+
+    assert [size_of(claim.inputs) for claim in run.of_type("kubernetes:core/v1:PersistentVolumeClaim")] == ["500M"]
 
 
 @pytest.mark.parametrize("preview", [True, False])

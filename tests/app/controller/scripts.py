@@ -73,8 +73,10 @@ def old_copy_after_corruption(world, controller, _):
     EVENTS["corrupt a value"](world, world.members[2])
     assert world.corrupt_member == 2
     _settle(world, controller)
+    member_id = world.members[1].data_dir.member_id
     restore_copies(world, {world.members[1]: world.members[1].copy_volume()})
     _settle(world, controller)
+    assert world.members[1].data_dir.member_id != member_id
 
 
 def _miss_check(world, controller, corruption=_WRONG_VALUE, *, is_deleted=False):

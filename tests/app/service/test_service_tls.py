@@ -42,6 +42,8 @@ def test_missing_or_invalid_file_is_rejected(identities, file):
 def test_common_name_is_the_role():
     subject = ((("organizationName", "counter"),), (("commonName", "root"),))
     check_role({"subject": subject}, ["root"])
+    with pytest.raises(CertificateError):
+        check_role({"subject": subject}, ["counter"])
 
 
 @pytest.mark.parametrize("certificate", [None, {}, {"subject": ((("organizationName", "root"),),)}])

@@ -67,6 +67,7 @@ def test_unread_output_does_not_block_restarts(program, monkeypatch, seconds):
         async with supervised([program]):
             for _ in range(3):
                 await _kill(program)
+            assert not (seconds and reader_end.finished.is_set()), "the restarts have waited for the reader to exit"
         if reader_end.is_alive():
             reader_end.cancel()
             os.close(reader)

@@ -73,7 +73,9 @@ def test_empty_kubeconfig_variable_selects_default_file(server, home, monkeypatc
     write_kubeconfig(home, server.url).rename(home / ".kube" / "config")
     monkeypatch.setenv("KUBECONFIG", "")
 
-    Kube("test", "").kinds("v1")
+    kube = Kube("test", "")
+
+    assert "ConfigMap" in kube.kinds("v1")
 
 
 def test_invalid_kubeconfig_names_line_without_quoting_it():
@@ -121,7 +123,9 @@ def test_broken_api_group_stops_nothing(server, tmp_path, status):
 def test_proxy_is_not_used_for_loopback(server, tmp_path, monkeypatch):
     monkeypatch.setenv("HTTP_PROXY", "http://127.0.0.1:1")
 
-    Kube("test", write_kubeconfig(tmp_path, server.url)).kinds("v1")
+    kube = Kube("test", write_kubeconfig(tmp_path, server.url))
+
+    assert "ConfigMap" in kube.kinds("v1")
 
 
 def test_kubeconfig_proxy_is_used_for_all_hosts(server, tmp_path, monkeypatch):
@@ -129,14 +133,18 @@ def test_kubeconfig_proxy_is_used_for_all_hosts(server, tmp_path, monkeypatch):
     monkeypatch.setenv("NO_PROXY", "127.0.0.1")
     server.answers = {f"GET http://127.0.0.1:1{path}": json_answer(listed) for path, listed in DISCOVERY.items()}
 
-    Kube("test", write_kubeconfig(tmp_path, "http://127.0.0.1:1", **{"proxy-url": server.url})).kinds("v1")
+    kube = Kube("test", write_kubeconfig(tmp_path, "http://127.0.0.1:1", **{"proxy-url": server.url}))
+
+    assert "ConfigMap" in kube.kinds("v1")
 
 
 def test_ca_certificate_needs_no_key_identifier(tmp_path):
     with eks_server(tmp_path) as (server, ca_file):
         server.answers |= {f"GET {path}": json_answer(listed) for path, listed in DISCOVERY.items()}
 
-        Kube("test", write_kubeconfig(tmp_path, server.url, **{"certificate-authority": str(ca_file)})).kinds("v1")
+        kube = Kube("test", write_kubeconfig(tmp_path, server.url, **{"certificate-authority": str(ca_file)}))
+
+        assert "ConfigMap" in kube.kinds("v1")
 
 
 def test_get_returns_object_or_none(kube, server):
