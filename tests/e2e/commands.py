@@ -125,7 +125,7 @@ def counting(system, title, *, may_fail=False):
     assert may_fail or not failures, failures
 
 
-PREVIOUS_RELEASE = "4e749d9d"  # 1.7.1
+PREVIOUS_RELEASE = "6ddb9d8d"  # 1.7.2
 
 
 CONNECT = """
