@@ -134,7 +134,10 @@ class Blocked:
 
 @dataclass(frozen=True)
 class ReceiptGone:
-    """The receipt no longer exists. The batch can no longer be counted, but an earlier attempt may have counted it."""
+    """The receipt no longer exists, or shows another batch.
+
+    The batch can no longer be counted, but an earlier attempt may have counted it.
+    """
 
 
 BatchOutcome = Counted | Blocked | ReceiptGone
@@ -232,11 +235,26 @@ def _outcome_of(batch: Batch, pairs: Mapping[bytes, KeyValue]) -> BatchOutcome |
     receipt = pairs.get(batch.receipt.encode())
     if receipt is None:
         return ReceiptGone()
-    if receipt.mod_revision != batch.receipt_revision:  # an earlier attempt was applied
+    if receipt.mod_revision != batch.receipt_revision:
+        if not _is_written_by(batch, receipt.value):
+            return ReceiptGone()
         return Counted(int(receipt.mod_revision), receipts.previous_totals_in(receipt.value))
     batch_keys = batch.exclusive_keys | {keys.total_key(name) for name in batch.counter_names}
     blocking_keys = {key: pair.value for key, pair in pairs.items() if key in batch_keys and _is_blocking(pair)}
     return Blocked(blocking_keys) if blocking_keys else None
+
+
+def _is_written_by(batch: Batch, receipt_value: bytes) -> bool:
+    """Return whether an earlier attempt to count this batch has written the receipt.
+
+    Another revision alone does not prove that. If the members' data have diverged, each has its own revision for the
+    same receipt, whose totals would then give the values of an earlier batch again.
+    """
+    try:
+        values = apply_increments(batch.increments, receipts.previous_totals_in(receipt_value))
+        return receipts.counted_in(receipt_value) == batch.counted + numbers_taken(batch.increments, values)
+    except (KeyError, ValueError):  # the receipt is for other counters, or is damaged
+        return False
 
 
 def apply_increments(increments: Iterable[Increment], totals: dict[str, int]) -> list[ValueOrOverLimit]:

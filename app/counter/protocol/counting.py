@@ -164,8 +164,12 @@ class CountingLoop:
 
     def _send_or_commit(self, batch: Batch) -> BatchOutcome:
         """Make the first attempt to count a batch: send it to the committer, or else commit it directly."""
+        cluster = self._joiner.epoch_state.cluster
+        min_revision = cluster.known_revision
         if self._commits_directly or (outcome := self._send(batch)) is None:
             return self._commit(batch)
+        if isinstance(outcome, Counted):
+            cluster.check_revision(outcome.revision, min_revision)  # the committer may call another member
         self.pacer.count_clients(len(batch.increments))
         return outcome
 

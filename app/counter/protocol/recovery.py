@@ -87,7 +87,9 @@ class Recovery:
             self._chunk = chunk
             if self._put_larger(chunk, view_key):
                 self._chunk = {}
-        self._write([], [put(view_key, encode_view(state))])
+        # A view of diverged revisions proves nothing. Without it, this replica counts as missing.
+        if not state.cluster.has_diverged:
+            self._write([], [put(view_key, encode_view(state))])
 
     def _put_larger(self, values: Mapping[bytes, bytes], view_key: bytes) -> bool:
         """Write each value that is larger than etcd's. Also touch `view_key` to show that the merge is in progress.
@@ -149,7 +151,7 @@ def can_know_more(epoch: Epoch, restored: View) -> bool:
 def values_to_merge(state: EpochState, restored: View, keys_in_doubt: Iterable[bytes]) -> Iterator[tuple[bytes, bytes]]:
     """Yield the keys and values that the restored data may lack, totals first."""
     # Up to this revision, the restored data have everything of their epoch.
-    restored_revision = restored.at if state.epoch.number == restored.epoch else 0
+    restored_revision = restored.at if state.epoch.number == restored.epoch and not state.cluster.has_diverged else 0
     for name, total in state.totals.items():
         if total.last_seen > restored_revision:
             yield keys.total_key(name), b"%d" % total.value
