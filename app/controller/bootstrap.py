@@ -1,4 +1,4 @@
-"""The controller's decision when etcd has no quorum, or when a manual request asks for a restore.
+"""The controller's decision when etcd has no quorum, its revisions have diverged, or a request asks for a restore.
 
 Either the members start with their existing data until they form a quorum again, or the next epoch begins. One member,
 the seed, begins that epoch from the newest data or from the requested data. The other members join later.
@@ -42,6 +42,12 @@ class _EpochSource(NamedTuple):
 
     data: DataVersion = DataVersion(0, 0)
     name: str = ""
+    is_of_majority: bool = False  # whether revisions have diverged, and these data are known to be good
+
+    @property
+    def rank(self) -> tuple[int, bool, int]:
+        """The sort key. Newer data are better, but a diverged member or the journal may only seem to be newer."""
+        return self.data.epoch, self.is_of_majority, self.data.revision
 
 
 @dataclass(frozen=True)
@@ -68,6 +74,11 @@ class _Situation:
     def lacks_source(self) -> bool:
         """Whether the data that a manual request asks for is unavailable. Members then keep their own data."""
         return self.request is not None and not has_source(self.request, self.facts)
+
+    @property
+    def must_end_epoch(self) -> bool:
+        """Whether all members have to set their data aside, even if they could form a quorum."""
+        return (self.is_reset_requested and not self.lacks_source) or self.record.divergence.ends(self.record.epoch)
 
     @property
     def is_merge(self) -> bool:
@@ -132,7 +143,7 @@ class _Situation:
         was removed after the record was written, they may be two of three, and could still serve. To rule that out, one
         of the two sets its data aside first.
         """
-        if self.is_reset_requested and not self.lacks_source:
+        if self.must_end_epoch:
             return frozenset(self.facts.members.keys() - self.without_data)
         voters = self.record.voters
         with_data = voters & self.facts.members.keys() - self.without_data
@@ -210,8 +221,9 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
         candidates &= {situation.request.member}
     if not candidates:
         return _wait_for_manual_request(situation, "no member that could begin the epoch has a pod")
-    seed = max(candidates, key=lambda member: (_newest_data(members[member]), -member))
-    source = _choose_source(situation, _newest_data(members[seed]))
+    newest = {member: _newest_data(situation, member) for member in candidates}
+    seed = max(candidates, key=lambda member: (newest[member].rank, newest[member].name == OWN_DATA, -member))
+    source = _choose_source(situation, newest[seed])
     if reason := _blocking_reason(situation, source):
         return _wait_for_manual_request(situation, reason)
     if not members[seed].is_waiting:
@@ -221,8 +233,7 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
 
 def _lack_of_space(situation: _Situation, seed: int) -> str:
     """Return advice if the seed has run out of space, and another attempt would restore the same data, or else ""."""
-    seed_facts = situation.facts.members[seed]
-    if seed_facts.no_space_for != _choose_source(situation, _newest_data(seed_facts)).name:
+    if situation.facts.members[seed].no_space_for != _choose_source(situation, _newest_data(situation, seed)).name:
         return ""
     withdraw = f". To continue with the newest data instead, run `{WITHDRAW_COMMAND}`" if situation.request else ""
     return (
@@ -255,7 +266,7 @@ def _start_members(situation: _Situation) -> Decision:
             orders[member] = SetAside() if member in situation.members_to_reset else Start()
         elif member in situation.members_to_reset:
             actions.append(DeletePod(member, member_facts.pod_uid))  # the new pod will ask the controller for an order
-    is_reset = (situation.is_reset_requested and not situation.lacks_source) or situation.members_to_reset
+    is_reset = situation.must_end_epoch or situation.members_to_reset
     sentences = [
         "members are setting their data aside"
         if is_reset
@@ -290,10 +301,11 @@ def _wait_for_manual_request(situation: _Situation, reason: str) -> Decision:
     return Decision(Rule.RESTORE, f"the next epoch waits: {reason}", situation.record, is_urgent=True)
 
 
-def _newest_data(member_facts: MemberFacts) -> _EpochSource:
+def _newest_data(situation: _Situation, member: int) -> _EpochSource:
     """Return a member's newest data. Data with revision 0 is ignored, because it is empty or damaged."""
+    member_facts, divergence = situation.facts.members[member], situation.record.divergence
     sources = [
-        _EpochSource(data, name)
+        _EpochSource(data, name, is_of_majority=data.epoch == divergence.epoch and member in divergence.majority)
         for data, name in ((member_facts.data, OWN_DATA), (member_facts.aside, ASIDE_DATA))
         if data is not None
     ]
@@ -319,7 +331,7 @@ def _choose_source(situation: _Situation, own_data: _EpochSource) -> _EpochSourc
             # In release 1.1.0, the backup service downloaded the other history. Ignore that copy, because the other
             # history is merged anyway.
             return own_data
-        return max(own_data, _EpochSource(backup.journal_end, backup.newest_snapshot), key=lambda source: source.data)
+        return max(own_data, _EpochSource(backup.journal_end, backup.newest_snapshot), key=lambda source: source.rank)
     return _EpochSource() if situation.request_kind is RequestKind.EMPTY else own_data
 
 
@@ -385,7 +397,9 @@ def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: 
         epoch=epoch,
         token=token,
         source=source.name,
-        data_epoch=source.data.epoch,
+        # The replicas can't compare diverged revisions with their own. So they treat the data like another
+        # deployment's: they write back all that they remember, and begin a new count epoch.
+        data_epoch=0 if source.data.epoch == record.divergence.epoch else source.data.epoch,
         bump=revision_bump(epoch, source.data.epoch) if source.name else 0,
         back=situation.request is not None and situation.request.back,
         merge=situation.is_merge,

@@ -1,8 +1,9 @@
-"""The search for the damaged member, after etcd's corruption check has found no majority.
+"""The search for the damaged member, after a CORRUPT alarm that names no member.
 
-etcd then raises a CORRUPT alarm that names no member. Its check uses the hash of the last compaction, which a member
-forgets when it restarts. The alarm blocks the next compaction, so etcd may never get a majority by itself. But the
-alarm also blocks all writes, so hashes of the members' current data are comparable.
+`RevisionCheck` raises such an alarm, and so does etcd's corruption check if it finds no majority. etcd's check uses the
+hash of the last compaction, which a member forgets when it restarts. The alarm blocks the next compaction, so etcd may
+never get a majority by itself. But the alarm also blocks all writes, so hashes of the members' current data are
+comparable.
 
 Sources: server/etcdserver/corrupt.go and server/storage/mvcc/hash.go of etcd 3.7.
 """
@@ -38,14 +39,12 @@ class HashComparison:
         if facts.quorum.corrupt != {0}:
             self._compared.clear()
             return
-        voter_ids = {listed.id for listed in facts.quorum.listed_members if listed.is_voter}
-        # A member that does not report the alarm yet is still catching up.
-        voters = {member: each for member, each in facts.statuses.items() if each.member in voter_ids and each.corrupt}
-        compared = (len(voter_ids), frozenset((each.member, each.revision) for each in voters.values()))
+        voters = facts.voters_under_alarm
+        compared = (facts.voter_count, frozenset((each.member, each.revision) for each in voters.values()))
         if len(voters) > 1 and compared not in self._compared:
             self._compared.add(compared)
             self._thread = threading.Thread(
-                target=self._try_to_compare, args=(voters, len(voter_ids)), name="compare-hashes", daemon=True
+                target=self._try_to_compare, args=(voters, facts.voter_count), name="compare-hashes", daemon=True
             )
             self._thread.start()
 
@@ -92,7 +91,7 @@ def _cover_same_writes(hashes: Mapping[int, DataHash], clients: Mapping[int, Mem
     """
     if len({each.revision for each in hashes.values()}) == 1:
         return True
-    return all(clients[member].revision() == each.revision for member, each in hashes.items())
+    return all(clients[member].read_header().revision == each.revision for member, each in hashes.items())
 
 
 def _outvoted(hashes: Mapping[int, DataHash], voter_count: int) -> set[int]:

@@ -111,11 +111,16 @@ def _decide(record: Record, facts: Facts, token: str) -> Decision:
     if with_copies := {member: member_facts for member, member_facts in restored.items() if member_facts.data}:
         return _set_copies_aside(record, with_copies)
     quorum = facts.quorum
-    if quorum is not None and (
-        request is None or quorum.epoch > record.progress.requested_in_epoch or not has_source(request, facts)
-    ):
+    if quorum is not None and not _must_end(quorum.epoch, record, facts):
         return reconcile(record, facts, quorum)
     return _scale_up_for_voters(bootstrap(record, facts, token), facts.kubernetes)
+
+
+def _must_end(epoch: int, record: Record, facts: Facts) -> bool:
+    """Return whether an epoch has to end although it has a quorum."""
+    request = record.open_request
+    is_requested = request is not None and epoch <= record.progress.requested_in_epoch and has_source(request, facts)
+    return is_requested or record.divergence.ends(epoch)
 
 
 def _scale_up_for_voters(decision: Decision, kubernetes: KubernetesFacts) -> Decision:

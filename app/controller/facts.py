@@ -172,6 +172,19 @@ class Facts:
         return sum(listed.is_voter for listed in self.quorum.listed_members) if self.quorum is not None else 0
 
     @property
+    def voter_statuses(self) -> dict[int, Status]:
+        """The status of each voting member that answers."""
+        if self.quorum is None:
+            return {}
+        voters = {(self.quorum.cluster_id, listed.id) for listed in self.quorum.listed_members if listed.is_voter}
+        return {member: each for member, each in self.statuses.items() if (each.cluster, each.member) in voters}
+
+    @property
+    def voters_under_alarm(self) -> dict[int, Status]:
+        """The status of each voter that reports a CORRUPT alarm. The others are still applying the writes before it."""
+        return {member: status for member, status in self.voter_statuses.items() if status.corrupt}
+
+    @property
     def waiting(self) -> set[int]:
         """The members whose launchers wait for an order."""
         return {member for member, member_facts in self.members.items() if member_facts.is_waiting}

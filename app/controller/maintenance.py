@@ -1,4 +1,4 @@
-"""etcd maintenance while there is a quorum: setting up users, clearing alarms, and freeing space in a full database."""
+"""etcd maintenance while there is a quorum: setting up users, comparing data, clearing alarms, and freeing space."""
 
 import logging
 import threading
@@ -9,6 +9,7 @@ from controller.corruption import HashComparison
 from controller.facts import Facts, QuorumFacts
 from controller.members import Members
 from controller.metrics import Metrics
+from controller.revision_check import RevisionCheck
 from controller.users import set_up_users
 from etcd.errors import CompactedError, EtcdError
 from member.addresses import member_name
@@ -28,6 +29,7 @@ class Maintenance:
     def __init__(self, members: Members, metrics: Metrics) -> None:
         self._members = members
         self._metrics = metrics
+        self._revision_check = RevisionCheck(members)
         self._hash_comparison = HashComparison(members)
         self._thread: threading.Thread | None = None
         self._last_free_space_run = 0.0
@@ -50,6 +52,7 @@ class Maintenance:
                 client.disarm("CORRUPT", member_id)
         except EtcdError as error:
             _log.warning("can't set up users or clear alarms on %s, will retry: %s", member_name(leader), error)
+        self._revision_check.run(facts)
         self._hash_comparison.run(facts)
         if quorum.no_space and time.monotonic() - self._last_free_space_run > _FREE_SPACE_INTERVAL:
             self._thread = threading.Thread(

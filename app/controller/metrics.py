@@ -44,6 +44,12 @@ class Metrics:
             registry=self.registry,
         )
         self._counted_failures: dict[int, tuple[str, str]] = {}
+        self._damaged = Counter(
+            "controller_damaged_members",
+            "Members that are replaced because their data differed from the majority's.",
+            registry=self.registry,
+        )
+        self._damaged_ids: set[int] = set()
         # The quorum gauge starts as NaN, because 0 would claim that there is no quorum before the controller has
         # checked. The decision counter starts at 0, so that an alert can fire if no decision is ever made.
         self._quorum.set(math.nan)
@@ -68,6 +74,9 @@ class Metrics:
                 self._failures.labels(failure[0]).inc()
         if quorum is None:
             return
+        for member_id in quorum.corrupt - {0} - self._damaged_ids:
+            self._damaged_ids.add(member_id)
+            self._damaged.inc()
         self._alarms.labels("CORRUPT").set(len(quorum.corrupt))
         self._alarms.labels("NOSPACE").set(len(quorum.no_space))
         for name, gauge in self._sizes.items():

@@ -20,7 +20,7 @@ from controller.decision import (
     pod_names,
 )
 from controller.facts import PREVIOUS_ETCD, Facts, KubernetesFacts, ListedMember, QuorumFacts
-from controller.record import DONE, Record
+from controller.record import DONE, Divergence, Record
 from member.messages import Join, Order, SetAside, Start
 
 _NO_SPACE = (
@@ -32,6 +32,14 @@ _NO_SPACE = (
 
 def reconcile(record: Record, facts: Facts, quorum: QuorumFacts) -> Decision:
     """Return the next step for each member."""
+    record = _updated_record(record, facts, quorum)
+    if record.divergence.ends(quorum.epoch):
+        # Keep the damaged member, so that its alarm blocks all writes until `bootstrap` has ended the epoch.
+        message = (
+            "a member's revision has diverged (alarm CORRUPT), so the next epoch will begin with the data of the "
+            f"majority: {pod_names(record.divergence.majority)}"
+        )
+        return Decision(Rule.RESTORE, message, record, is_urgent=True)
     listed_numbers = tuple(listed.member for listed in quorum.listed_members if listed.member is not None)
     unstarted = [listed for listed in quorum.listed_members if listed.is_unstarted]
     # Members join one at a time, because a joining member needs the complete member list, and waits for all other
@@ -65,7 +73,6 @@ def reconcile(record: Record, facts: Facts, quorum: QuorumFacts) -> Decision:
         and all(listed.is_voter and listed.is_healthy for listed in quorum.listed_members)
     ):
         changes = (Downgrade(),)
-    record = _updated_record(record, facts.kubernetes, quorum)
     problems = [*_problems(record, facts, quorum)]
     is_healthy = not (is_changing or problems)
     message = (
@@ -133,8 +140,9 @@ def _step_for_missing(
     return None
 
 
-def _updated_record(record: Record, kubernetes: KubernetesFacts, quorum: QuorumFacts) -> Record:
+def _updated_record(record: Record, facts: Facts, quorum: QuorumFacts) -> Record:
     """Return the record, updated with what a quorum and Kubernetes report."""
+    kubernetes = facts.kubernetes
     is_done = record.open_request is not None and quorum.epoch > record.progress.requested_in_epoch
     voters = frozenset(
         listed.member for listed in quorum.listed_members if listed.is_voter and listed.member is not None
@@ -154,7 +162,20 @@ def _updated_record(record: Record, kubernetes: KubernetesFacts, quorum: QuorumF
         min_etcd_version=quorum.min_etcd_version,
         size=max([kubernetes.members_wanted, kubernetes.replicas, *(member + 1 for member in kubernetes.claims)]),
         progress=replace(record.progress, state=DONE) if is_done else record.progress,
+        divergence=_divergence(record, facts, quorum),
     )
+
+
+def _divergence(record: Record, facts: Facts, quorum: QuorumFacts) -> Divergence:
+    """Return whether the voters have reported different revisions during the current alarm, and who is the majority."""
+    revisions = {status.revision for status in facts.voters_under_alarm.values()}
+    has_diverged = len(revisions) > 1 or record.divergence.epoch == quorum.epoch
+    if not (quorum.corrupt and has_diverged):
+        return Divergence()
+    voters = {each.id: each.member for each in quorum.listed_members if each.is_voter and each.member is not None}
+    if quorum.corrupt.isdisjoint(voters):
+        return Divergence(quorum.epoch)
+    return Divergence(quorum.epoch, frozenset(voters[member_id] for member_id in voters.keys() - quorum.corrupt))
 
 
 def _scaling_actions(kubernetes: KubernetesFacts, listed_numbers: Set[int]) -> tuple[KubernetesAction, ...]:

@@ -49,6 +49,22 @@ class RequestProgress:
 
 
 @dataclass(frozen=True)
+class Divergence:
+    """The finding that an epoch's members have different revisions after the same writes.
+
+    The damaged member may have acknowledged increments that the others lack, and the replicas and the journal may know
+    its revisions. So replacing the member is not enough, and the epoch has to end.
+    """
+
+    epoch: int = 0  # 0 if no revisions have diverged
+    majority: frozenset[int] = frozenset()  # the voters with good data; empty until an alarm names the damaged member
+
+    def ends(self, epoch: int) -> bool:
+        """Return whether this epoch has to end now."""
+        return bool(self.majority) and epoch <= self.epoch
+
+
+@dataclass(frozen=True)
 class Record:
     epoch: int = 0  # 0 if no epoch has begun yet
     cluster_id: int = 0
@@ -61,6 +77,7 @@ class Record:
     # For each current or removed voter, the UID of the volume claim on which it got its data. Data on any other claim
     # must have been restored from a copy.
     claim_uids: Mapping[int, str] = field(default_factory=dict)
+    divergence: Divergence = Divergence()  # kept until the alarm is cleared, or a later epoch has a quorum
 
     @property
     def open_request(self) -> ManualRequest | None:
@@ -83,8 +100,9 @@ def encode_record(record: Record, writer: str) -> dict[str, str]:
         "epoch": str(record.epoch),
         "cluster": f"{record.cluster_id:x}",
         "voters": " ".join(map(str, sorted(record.voters))),
-        # Controllers of earlier releases delete this key before they act, so they never leave a stale value behind.
+        # Controllers of earlier releases delete these two keys before they act, so they leave no stale values behind.
         "claims": json.dumps(record.claim_uids, sort_keys=True),
+        "diverged": json.dumps([record.divergence.epoch, sorted(record.divergence.majority)]),
         "seed": record.seed_pod_uid,
         "members": str(record.size),
         "etcd": versions.format_version(record.min_etcd_version),
@@ -120,11 +138,13 @@ def parse_record(data: Mapping[str, str]) -> Record:
 def _parse_format_2(data: Mapping[str, str]) -> dict[str, Any]:
     if data["format"] != _CURRENT_FORMAT:
         raise ValueError(f"format is {data['format']!r}, but must be {_CURRENT_FORMAT}")
+    diverged_epoch, majority = json.loads(data.get("diverged", "[0, []]"))
     return {
         "epoch": int(data["epoch"]),
         "cluster_id": int(data["cluster"], 16),
         "voters": frozenset(map(int, data["voters"].split())),
         "claim_uids": {int(member): uid for member, uid in dict(json.loads(data.get("claims", "{}"))).items()},
+        "divergence": Divergence(diverged_epoch, frozenset(majority)),
         "seed_pod_uid": data["seed"],
         "size": int(data["members"]),
         "min_etcd_version": versions.parse(data.get("etcd", "")),

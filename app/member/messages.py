@@ -76,7 +76,7 @@ class Begin:
     epoch: int
     token: str  # the cluster token; random, so that it is unique
     source: str  # the initial data: OWN_DATA, ASIDE_DATA, a snapshot name, or "" for no data
-    data_epoch: int  # the epoch of the initial data, or 0 if the data is not from this deployment
+    data_epoch: int  # the epoch of the initial data, or 0 if its revisions can't be compared with the replicas'
     bump: int  # added to the restored revision, so that no revision is used twice
     back: bool = False  # whether to roll the count back to the initial data, even if replicas know larger totals
     merge: bool = False  # whether each counter continues from its total in the bucket, if that is larger

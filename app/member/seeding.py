@@ -140,7 +140,7 @@ def write_epoch(etcd: StandaloneEtcd, order: Begin, last_counted: int) -> None:
     count_epoch = stored.count_epoch if stored and not stored.format_1 else 0
     if order.back:
         epoch = Epoch(order.epoch, new_count_epoch(count_epoch))
-    elif order.merge or not order.data_epoch:  # the data is merged, from another deployment, or empty
+    elif order.merge or not order.data_epoch:  # the data is merged, diverged, from another deployment, or empty
         epoch = Epoch(order.epoch, count_epoch, View())
     elif stored and stored.restored_view:  # an earlier recovery was still in progress, so keep its view
         epoch = Epoch(order.epoch, count_epoch, stored.restored_view)

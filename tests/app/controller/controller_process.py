@@ -1,9 +1,11 @@
 """The real `Controller` in a simulated world. It runs in a greenlet that yields before each call with a side effect."""
 
 from contextlib import contextmanager
+from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import patch
 
+from aetcd.rpc import ResponseHeader
 from greenlet import getcurrent, greenlet
 
 from controller import maintenance
@@ -26,6 +28,9 @@ def patched_rules(rules):
         patch.multiple(rules.controller, decide=decide, Maintenance=rules.maintenance, Observer=rules.observer),
         patch.object(maintenance, "HashComparison", rules.corruption.HashComparison),
         patch.object(rules.corruption, "threading", SimpleNamespace(Thread=InlineThread)),
+        patch.object(maintenance, "RevisionCheck", rules.revision_check.RevisionCheck),
+        patch.object(rules.revision_check, "threading", SimpleNamespace(Thread=BackgroundThread)),
+        patch.object(rules.revision_check._log, "disabled", True),
         patch.object(rules.controller._log, "disabled", True),
         patch.object(rules.corruption._log, "disabled", True),
     ):
@@ -37,6 +42,24 @@ class InlineThread:
 
     def __init__(self, target, args, **_):
         self.start, self.is_alive = lambda: target(*args), lambda: False
+
+
+class BackgroundThread(greenlet):
+    """A thread that makes one call whenever its controller takes a step."""
+
+    def __init__(self, target, args, **_):
+        super().__init__(lambda: target(*args))
+        self.has_read_damage = False
+
+    def start(self):
+        self.parent.background_thread = self
+        self.switch()
+
+    def is_alive(self):
+        return not self.dead
+
+    def hang(self):
+        self.parent.switch()
 
 
 class SimulatedClient:
@@ -54,17 +77,21 @@ class SimulatedClient:
         self.process.hash_count += 1
         return self.member.data_dir.hash(revision)
 
-    def revision(self):
-        self.process.hang()
+    def read_header(self):
+        thread = getcurrent()
+        thread.hang()
         for cluster, leader, data_dirs in self.world.quorums():
             if self.member.can_answer() and self.member.data_dir in data_dirs:
-                cluster.replicate(leader, self.member.data_dir)
-                return self.member.data_dir.data_revision
+                caught_up = replace(self.member.data_dir, revision=leader.revision)
+                thread.has_read_damage |= caught_up.data_revision != leader.revision
+                return ResponseHeader(
+                    cluster_id=cluster.id, member_id=caught_up.member_id, revision=caught_up.data_revision
+                )
         raise EtcdUnavailableError("no quorum")
 
     def raise_alarm(self, _, member_id):
         for cluster, _, _ in self.world.quorums():
-            self.world.check_raised_alarm(cluster, member_id)
+            self.world.check_raised_alarm(cluster, member_id, has_read_damage=getcurrent().has_read_damage)
             cluster.alarms.add(member_id)
 
     def disarm(self, _, member_id):
@@ -88,6 +115,7 @@ class ControllerProcess(greenlet):
         # is None until then.
         self.observation, self.is_observation_current = None, False
         self.decision, self.hash_count = None, 0
+        self.background_thread, self.has_read_damage = None, False
         kubernetes = SimpleNamespace(
             namespace="",
             read_record=self.read_record,
@@ -107,15 +135,21 @@ class ControllerProcess(greenlet):
         )
 
     def run(self):
-        while True:
-            self.time += SECONDS_PER_PASS
-            self.observation = None
-            self.controller.reconcile_once()
+        try:
+            while True:
+                self.time += SECONDS_PER_PASS
+                self.observation = None
+                self.controller.reconcile_once()
+        finally:
+            if self.background_thread:
+                self.background_thread.throw()
 
     def hang(self):
         """Yield to the simulation, so that other events can happen before the controller continues."""
         self.is_observation_current = False
         self.parent.switch()
+        if self.background_thread:  # a greenlet is true while it runs
+            self.background_thread.switch()
 
     def note_decision(self, decision, facts):
         self.decision = decision
@@ -167,7 +201,8 @@ class ControllerProcess(greenlet):
             if self.is_waiting(number):
                 member.execute(order)
                 if isinstance(order, SetAside) and member.aside_dir and not member.data_dir:
-                    member.aside_dir.is_discarded = self.decision.record.open_request is not None
+                    record = self.decision.record
+                    member.aside_dir.is_discarded = bool(record.open_request or record.divergence.majority)
 
     def asking_to_stop(self):
         return self.observation.stopping_pods

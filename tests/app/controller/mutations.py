@@ -10,7 +10,7 @@ from unittest.mock import patch
 
 import controller.controller
 import controller.decide
-from controller import bootstrap, corruption, maintenance, observation, reconcile, rollout
+from controller import bootstrap, corruption, maintenance, observation, reconcile, revision_check, rollout
 from controller.decide import decide
 from tests.app.controller import scripts
 from tests.app.controller.explore import explore
@@ -169,6 +169,22 @@ SOURCE_EDITS = {
         "    if quorum.corrupt == {0}:\n        return None",
         "    if False:\n        return None",
     ),
+    "the controller compares the revisions": (revision_check, "self._thread.start()", "pass"),
+    "only a later read can show a lower revision": (
+        revision_check,
+        "later = self._read_revisions(voters)",
+        "later = earlier",
+    ),
+    "revisions of another cluster or member prove nothing": (
+        revision_check,
+        "(header.cluster_id, header.member_id) == (status.cluster, status.member)",
+        "True",
+    ),
+    "a diverged revision ends the epoch": (reconcile, "len(revisions) > 1 or ", ""),
+    "the record remembers that revisions have diverged": (reconcile, " or record.divergence.epoch == quorum.epoch", ""),
+    "without a majority, diverged revisions end no epoch": (reconcile, "quorum.corrupt.isdisjoint(voters)", "False"),
+    "the majority's data come before newer ones": (bootstrap, "self.is_of_majority, ", ""),
+    "replicas don't compare diverged revisions": (bootstrap, "source.data.epoch == record.divergence.epoch", "False"),
     "an update first replaces members that are down": (rollout, "if down := outdated -", "if down := set() -"),
     "an update replaces one member that is down at a time": (rollout, "if stopping - serving or", "if"),
     "an update replaces one member that serves at a time": (rollout, "if stopping or updated", "if updated"),
@@ -243,6 +259,14 @@ SCRIPTS = {
     "a compaction follows a cleared alarm": scripts.restart_after_deleted_damage,
     "an alarm that returns is a new one": scripts.alarm_returns_at_once,
     "no learner is promoted while the damaged member is unknown": scripts.volume_lost_during_alarm,
+    "the controller compares the revisions": scripts.skipped_by_etcd,
+    "only a later read can show a lower revision": scripts.writes_between_reads,
+    "revisions of another cluster or member prove nothing": scripts.restore_between_reads,
+    "a diverged revision ends the epoch": scripts.skipped_by_etcd,
+    "the record remembers that revisions have diverged": scripts.diverged_member_stops_answering,
+    "without a majority, diverged revisions end no epoch": scripts.all_members_differ,
+    "the majority's data come before newer ones": scripts.skipped_by_etcd,
+    "replicas don't compare diverged revisions": scripts.all_members_differ,
 }
 FOUND_AT_RANDOM = [rule for rule in [*FLAGS, *SOURCE_EDITS] if rule not in SCRIPTS]
 
@@ -253,7 +277,7 @@ KNOWN_SCHEDULES = {
     "the record is written by compare-and-set": "1 365",
     "a controller acts only if it has written the record": "1 1352",
     "a data dir is activated only when it is complete": "1 14",
-    "members don't compare their data when they start": "1 68",
+    "members don't compare their data when they start": "1 400",
     "a killed program does not mean damaged data": "1 33125",
     "members that don't answer may have data": "1 11",
     "data of revision 0 don't count": "1 18631",
@@ -286,7 +310,7 @@ KNOWN_SCHEDULES = {
     "the record forgets the claim of a learner": "1 1",
     "the record keeps the claim of a removed member": "985379 29416",
     "a member whose etcd always fails is replaced": "1 65",
-    "a member whose data differ from the majority's is replaced": "1 116",
+    "a member whose data differ from the majority's is replaced": "1 182",
     "a pod that waits for a node is not deleted": "1 53",
     "members with wrong data are removed first": "1 12638",
     "a dead member is not promoted": "1 73",
@@ -297,7 +321,7 @@ KNOWN_SCHEDULES = {
     "an update that breaks members does not continue": "1 29",
     "a member without a pod may be the update's fault": "1 124",
     "a member that is about to start may still fail": "1 555",
-    "a member that has failed does not work": "1 7472",
+    "a member that has failed does not work": "1 74",
     "an update continues while a member waits for data": "1 26",
     "an updated member must serve": "1 617",
     "an updated member must be ready": "1 15",
@@ -332,6 +356,8 @@ def rules_without(rule):
         return Rules(maintenance=mutant.Maintenance)
     if module is corruption:
         return Rules(corruption=mutant)
+    if module is revision_check:
+        return Rules(revision_check=mutant)
     if module is observation:
         return Rules(observer=mutant.Observer)
     if module is controller.decide:

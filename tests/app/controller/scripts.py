@@ -3,6 +3,7 @@
 import random
 from collections import Counter
 from contextlib import closing
+from dataclasses import replace
 
 from controller.record import RequestKind
 from tests.app.controller.controller_process import patched_rules
@@ -140,7 +141,7 @@ def late_hash_of_deleted_damage(world, controller, _):
 
 
 def diverged_revision(world, controller, _):
-    """The damage has left the leader one revision behind, and the follower has restarted. The leader is replaced."""
+    """The damage has left the leader one revision behind, and the follower has restarted. The cluster recovers."""
     _, _, missing = _miss_check(world, controller, _WRONG_REVISION)
     _restart(missing)
     _settle(world, controller)
@@ -166,7 +167,7 @@ def lagging_hash(world, controller, _):
     """A healthy member lags, and still reports an earlier alarm. It is not taken for a damaged one."""
     cluster = _raise_alarm_among_five(world)
     world.members[1].data_dir.revision -= 1
-    _run_until(controller, lambda: cluster.alarms != {0})
+    _run_until(controller, lambda: controller.hash_count == len(cluster.voters()))
     _settle(world, controller)
 
 
@@ -200,3 +201,82 @@ def volume_lost_during_alarm(world, controller, _):
     _run_for_a_while(world, controller)
     if cluster.alarms != {0}:
         raise ViolationError("the controller acts although no majority shows whose data are wrong")
+
+
+def _diverge(world, controller, *corruptions):
+    """Damage the first of three members, and run only the controller, so that etcd checks nothing."""
+    world.members_wanted = 3
+    _settle(world, controller)
+    world.run_event("count")
+    _catch_up(world)
+    for member, corruption in zip(world.members, corruptions, strict=False):
+        member.data_dir.corruption = corruption
+    for _ in range(100):
+        controller.switch()
+        if world.clusters[0].alarms:
+            return
+    raise ViolationError("nothing notices that a revision has diverged")
+
+
+def _settle_in_new_count_epoch(world, controller):
+    _settle(world, controller)
+    if len(world.clusters) == 1 or world.clusters[-1].data_epoch:
+        raise ViolationError("the replicas compare their revisions with diverged ones")
+
+
+def skipped_by_etcd(world, controller, _):
+    """Only the controller notices a diverged revision. The journal has followed that member, and seems to be newer."""
+    _diverge(world, controller, _WRONG_REVISION)
+    damaged = world.members[0].data_dir
+    world.corrupt_member, world.backup = 0, replace(damaged, revision=damaged.revision + 1)
+    _settle_in_new_count_epoch(world, controller)
+
+
+def diverged_member_stops_answering(world, controller, _):
+    """The alarm has just named the diverged member, whose status is missing from then on. The epoch ends anyway."""
+    _diverge(world, controller, _WRONG_REVISION)
+    _run_until(controller, lambda: world.clusters[0].alarms != {0})
+    world.members[0].is_reachable = False
+    _run_for_a_while(world, controller)
+    world.members[0].is_reachable = True
+    _settle_in_new_count_epoch(world, controller)
+
+
+def all_members_differ(world, controller, _):
+    """No two members agree. Counting stops until an operator restores the data, in a new count epoch."""
+    _diverge(world, controller, _WRONG_REVISION, _WRONG_VALUE)
+    [cluster] = world.clusters
+    voters = cluster.voters()
+    _run_for_a_while(world, controller)
+    if (world.clusters, cluster.alarms, cluster.voters()) != ([cluster], {0}, voters):
+        raise ViolationError("the controller acts although no majority shows whose data are wrong")
+    assert controller.decision.is_urgent
+    assert "ha-counter restore latest" in controller.decision.message
+    world.request_epoch(RequestKind.CONTINUE)
+    _settle_in_new_count_epoch(world, controller)
+
+
+def _compare_healthy_members(world, controller):
+    """Have a healthy member lag, and run the controller until it has read the first revision."""
+    world.run_event("count")
+    _catch_up(world)
+    world.members[1].data_dir.revision -= 1
+    _run_until(controller, lambda: controller.background_thread)
+    controller.switch()
+
+
+def writes_between_reads(world, controller, _):
+    """Clients count while the controller reads the revisions of healthy members."""
+    _compare_healthy_members(world, controller)
+    for _ in range(20):
+        world.run_event("count")
+        controller.switch()
+
+
+def restore_between_reads(world, late, other):
+    """A controller hangs between two reads, while another one begins an empty epoch, which has lower revisions."""
+    for _ in range(50):
+        world.run_event("count")
+    _compare_healthy_members(world, late)
+    world.request_epoch(RequestKind.EMPTY)
+    _settle(world, other)

@@ -20,7 +20,7 @@ class DataDir:
     is_unusable: bool = False  # whether etcd fails whenever it starts with this data
     is_damaged: bool = False  # whether the data can't even be used to begin a new epoch
     is_reported_damaged: bool = False  # whether the launcher reports the data as damaged
-    is_discarded: bool = False  # whether the data was set aside because of a manual request
+    is_discarded: bool = False  # whether the data was set aside because of a manual request, or diverged revisions
     is_copy: bool = False  # whether the data is on a volume that was restored from a copy
     corruption: int = 0  # identifies a silently corrupted value on the disk, or is 0 if there is none
     last_compaction: int = 0
@@ -50,6 +50,7 @@ class Cluster:
     alarms: set[int] = field(default_factory=set)  # IDs of members with a CORRUPT alarm; 0 if the member is unknown
     compactions: int = 0
     has_run_on_copy: bool = False  # if a member has run on a restored volume, Raft's guarantees no longer hold
+    data_epoch: int = 0  # see `Begin.data_epoch`
     leader: int = 0
     match_revisions: dict[int, int] = field(default_factory=dict)  # each member's revision, as known to the leader
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from itertools import count
 from typing import NamedTuple
 
-from controller import controller, corruption
+from controller import controller, corruption, revision_check
 from controller.cluster_id import cluster_id
 from controller.decide import decide
 from controller.decision import DeleteClaim, DeletePod, Promote, Remove, Scale
@@ -59,6 +59,7 @@ class Rules(NamedTuple):
     maintenance: object = Maintenance
     observer: object = Observer
     corruption: object = corruption
+    revision_check: object = revision_check
     compares_when_writing: bool = True
     compares_lists: bool = True
     activates_when_complete: bool = True
@@ -247,6 +248,7 @@ class World:
         self.members_wanted = self.replicas = rng.choice([1, 3, 3, 5])
         self.revision, self.flaws = 1, {}  # the StatefulSet's revision, and the flaw of each revision
         self.expired_revisions = set()
+        self.diverged_epochs = set()  # the epochs that a controller has ended because revisions had diverged
         self.scale_count = 0
         self.newest_copy = None  # epoch and revision of the newest data on restored volumes, if there are any
         self.corrupt_member = None  # the only corrupt member, as long as no other member has lost data since
@@ -281,7 +283,8 @@ class World:
             self.check_after_disaster(order.epoch, source)
         listed_members = tuple(ListedMember(next(self.numbers), member.number) for member in members)
         id_ = cluster_id(order.token, members[0].number)
-        self.clusters.append(Cluster(id_, order.epoch, [(), listed_members]))
+        self.clusters.append(Cluster(id_, order.epoch, [(), listed_members], data_epoch=order.data_epoch))
+        self.corrupt_member = None
         for member, listed in zip(members, listed_members, strict=True):
             member.replace_data_dir(DataDir(self.clusters[-1], order.epoch, listed.id, 1))
             member.is_running = True
@@ -375,6 +378,7 @@ class World:
             self.requested_epochs |= (
                 {record.epoch} if record.epoch > self.record.epoch and record.open_request else set()
             )
+            self.diverged_epochs |= {record.divergence.epoch} if record.divergence.majority else set()
             self.record, self.version = replace(record, cluster_id=record.cluster_id), self.version + 1
         return is_current
 
@@ -445,8 +449,10 @@ class World:
             case Remove(member_id) if self.corrupt_member not in (None, listed_by_id[member_id].member):
                 raise ViolationError("a member with correct data is replaced, and not the one with wrong data")
 
-    def check_raised_alarm(self, cluster, member_id):
-        """Check that the controller's comparison has named the member with wrong data."""
+    def check_raised_alarm(self, cluster, member_id, *, has_read_damage):
+        """Check that the controller raises an alarm only because of wrong data, and only for the member with them."""
+        if not member_id and not has_read_damage:
+            raise ViolationError("an alarm is raised although no revision has diverged")
         accused = cluster.voters().get(member_id)
         if accused is not None and self.corrupt_member not in (None, accused):
             raise ViolationError("an alarm is raised for a member with correct data")
@@ -560,7 +566,10 @@ class World:
             raise ViolationError("an epoch begins empty, although there are data")
         if any(data_dir.epoch >= epoch for data_dir in data_dirs):
             raise ViolationError("an epoch begins although there are data of this epoch or a newer one")
-        if self.backup and (self.backup.epoch, self.backup.revision) > (source.epoch, source.revision):
+        if source and source.epoch in self.diverged_epochs:
+            if self.corrupt_member is not None and source.corruption:
+                raise ViolationError("an epoch begins with the data of the member that has diverged")
+        elif self.backup and (self.backup.epoch, self.backup.revision) > (source.epoch, source.revision):
             raise ViolationError("an epoch begins with older data than backup has")
         for cluster in self.clusters[-1:]:
             kept = [data_dir for data_dir in data_dirs if data_dir is not self.backup and not data_dir.is_discarded]

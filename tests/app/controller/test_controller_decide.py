@@ -78,6 +78,14 @@ def test_corrupt_member_is_removed_before_healthy_ones():
     assert decision.changes[0] == Remove(QUORUM.leader_id)
 
 
+@pytest.mark.parametrize(("revision", "changes", "ends"), [(9, (Remove(101),), False), (12, (), True)])
+def test_member_named_by_etcd_may_have_diverged(revision, changes, ends):
+    alarms = frozenset({101})
+    statuses = {n: Status(100 + n, 77, 100, each, corrupt=alarms) for n, each in enumerate([9, revision, 9])}
+    decision = decide_on(RUNNING, quorum=replace(QUORUM, corrupt=alarms), statuses=statuses)
+    assert (decision.changes, decision.record.divergence.ends(4)) == (changes, ends)
+
+
 def test_new_member_is_added_joins_then_votes():
     two_members = replace(QUORUM, listed_members=QUORUM.listed_members[:2])
     assert decide_on(RUNNING | {2: waiting(2)}, quorum=two_members).changes == (Add(2),)

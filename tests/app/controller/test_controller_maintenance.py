@@ -10,7 +10,7 @@ from aetcd import rpc
 from controller.facts import Facts, KubernetesFacts, ListedMember, QuorumFacts
 from controller.maintenance import Maintenance
 from controller.metrics import Metrics
-from etcd.errors import CompactedError
+from etcd.errors import CompactedError, EtcdUnavailableError
 from etcd.member import DataHash
 from etcd.status import Sizes, Status
 from tests.waiting import TIMEOUT
@@ -139,3 +139,55 @@ def test_slow_hash_blocks_nothing_and_runs_once():
     run_with(0)
     maintenance._hash_comparison._thread.join(TIMEOUT)
     assert [member.hashes for member in members] == [1, 1], "the same data would have the same hashes again"
+
+
+class FrozenMember(FakeMember):
+    """A fake member that stays at a revision. `header` replaces fields of its reads, which wait for `may_answer`."""
+
+    def __init__(self, id_, revision, **header):
+        super().__init__(id_, 300)
+        self.revision, self.header, self.raised, self.reads = revision, header, [], 0
+        self.may_answer = threading.Event()
+
+    def status(self):
+        return replace(super().status(), revision=self.revision)
+
+    def read_header(self):
+        assert self.may_answer.wait(TIMEOUT)
+        self.reads += 1
+        return rpc.ResponseHeader(**{"cluster_id": 7, "member_id": self.id, "revision": self.revision} | self.header)
+
+    def raise_alarm(self, alarm, member_id):
+        self.raised.append((alarm, member_id))
+
+
+class FailingMember(FrozenMember):
+    def read_header(self):
+        raise EtcdUnavailableError("no leader")
+
+
+@pytest.mark.parametrize(
+    ("other", "reads", "raised"),
+    [
+        pytest.param(FrozenMember(101, 8), 2, [("CORRUPT", 0)], id="behind"),
+        pytest.param(FrozenMember(101, 10), 2, [("CORRUPT", 0)], id="ahead"),
+        pytest.param(FailingMember(101, 8), 2, [], id="fails"),
+        pytest.param(FrozenMember(101, 8, member_id=109), 2, [], id="replaced"),
+        pytest.param(FrozenMember(101, 8, cluster_id=8), 2, [], id="restored"),
+        pytest.param(FrozenMember(102, 8), 0, [], id="learner"),
+        pytest.param(FrozenMember(101, 9), 0, [], id="idle"),
+    ],
+)
+def test_only_diverged_voter_raises_an_alarm(other, reads, raised):
+    """The members hang during two passes, which neither wait for them, nor start a second comparison."""
+    members = FrozenMember(100, 9), other
+    maintenance = Maintenance(SimpleNamespace(has_tls=False, client_of=members.__getitem__), Metrics())
+    quorum = replace(QUORUM, listed_members=(*QUORUM.listed_members, ListedMember(102, 2, is_voter=False)))
+    statuses = {number: member.status() for number, member in enumerate(members)}
+    for _ in range(2):
+        maintenance.run(Facts({}, KubernetesFacts(3, 3), quorum, statuses=statuses))
+    for member in members:
+        member.may_answer.set()
+    if thread := maintenance._revision_check._thread:
+        thread.join(TIMEOUT)
+    assert (members[0].reads, members[0].raised) == (reads, raised)

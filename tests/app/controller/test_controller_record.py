@@ -5,6 +5,7 @@ import pytest
 
 from controller.record import (
     HOLDING,
+    Divergence,
     ManualRequest,
     Record,
     RecordError,
@@ -24,6 +25,7 @@ RECORD = Record(
     RequestProgress("a", HOLDING, 3),
     (3, 6),
     {0: "claim-0", 2: "claim-2"},
+    Divergence(4, frozenset({0, 2})),
 )
 
 
@@ -45,10 +47,10 @@ def test_step_with_all_four_parts_is_read():
     assert parse_record(data | {"step": '["a", "holding", 3, ""]'}) == RECORD
 
 
-def test_record_of_earlier_release_has_no_claims():
+def test_record_of_earlier_release_lacks_newer_keys():
     data = encode_record(RECORD, "controller-1 17")
-    del data["claims"]
-    assert parse_record(data) == replace(RECORD, claim_uids={})
+    del data["claims"], data["diverged"]
+    assert parse_record(data) == replace(RECORD, claim_uids={}, divergence=Divergence())
 
 
 def test_handwritten_request_gets_default_values():

@@ -3,7 +3,7 @@
 import time
 from contextlib import suppress
 
-from chaos.damage import change_mod_revision, lower_total
+from chaos.damage import lower_total
 from etcd.errors import EtcdError
 from etcd.member import MemberClient
 from member.data_dir import database_in
@@ -18,6 +18,7 @@ from tests.members.healing.steps import (
     has_leader,
     is_leader,
     member_id_of,
+    members_with_leader_first,
     wait_until_healthy,
 )
 from tests.members.load import total_of
@@ -39,6 +40,7 @@ def changed_total(deployment, rng):
         wait_until_healthy(deployment)
         print(f"etcd-{wrong}: replaced {time.monotonic() - started_at:.1f} s after a compaction")
         assert [member for member in range(3) if member_id_of(member) != member_ids[member]] == [wrong]
+        assert deployment.damaged_members() == 1
         assert_equal_data()
 
 
@@ -60,7 +62,7 @@ def changed_total_without_majority(deployment, rng):
 def restart_before_check(deployment, rng):
     """A total changes on a disk, and a healthy member forgets its hash. Only the damaged member is replaced."""
     member_ids = [member_id_of(member) for member in range(3)]
-    damaged = _raise_alarm_that_names_nobody(deployment, lower_total)
+    damaged = _raise_alarm_that_names_nobody(deployment)
     started_at = time.monotonic()
     wait_until(lambda: not _alarms(), "the alarm is cleared")
     print(f"the alarm is cleared after {time.monotonic() - started_at:.1f} s")
@@ -74,43 +76,31 @@ def restart_before_check(deployment, rng):
 def restart_after_deleted_damage(deployment, rng):
     """As above, but the compaction deletes the damaged revision. All members have the same data, and all stay."""
     member_ids = [member_id_of(member) for member in range(3)]
-    _raise_alarm_that_names_nobody(deployment, lower_total, before_compaction=1)
+    _raise_alarm_that_names_nobody(deployment, before_compaction=1)
     passed_checks = _passed_checks(deployment)
     wait_until(lambda: not _alarms(), "the alarm is cleared")
     assert count(1).value == _TOTAL + 2
     wait_until(lambda: _passed_checks(deployment) > passed_checks, "etcd's next check passes")
     assert [member_id_of(member) for member in range(3)] == member_ids
+    assert deployment.damaged_members() == 0
     assert_equal_data()
 
 
-def diverged_revision(deployment, rng):
-    """An increment fails on the damaged member alone, which stays a revision behind. Only that member is replaced."""
-    member_ids = [member_id_of(member) for member in range(3)]
-    damaged = _raise_alarm_that_names_nobody(deployment, change_mod_revision, after_compaction=1)
-    wait_until(lambda: not _alarms(), "the alarm is cleared")
-    assert count(1).value == _TOTAL + 2
-    wait_until_healthy(deployment)
-    assert [member for member in range(3) if member_id_of(member) != member_ids[member]] == [damaged]
-    assert_equal_data()
-
-
-def _raise_alarm_that_names_nobody(deployment, damage, *, before_compaction=0, after_compaction=0):
+def _raise_alarm_that_names_nobody(deployment, *, before_compaction=0):
     """Damage a follower, and restart the other one between a compaction and its check. Return the damaged member.
 
     The damaged member is down until then, so that no check can come too early. Meanwhile, the total gets the given
-    numbers of increments before and after the compaction.
+    number of increments before the compaction.
     """
     kubernetes = deployment.kubernetes
-    leader, damaged, restarted = sorted(range(3), key=lambda member: not is_leader(member))
+    leader, damaged, restarted = members_with_leader_first()
     count(_TOTAL)
     copy_volume(deployment, damaged)  # returns once the total is on the disk
     kubernetes.lose_node(damaged, keeps_volume=True)
-    damage(database_in(kubernetes.pods[damaged].data_dir))
+    lower_total(database_in(kubernetes.pods[damaged].data_dir))
     if before_compaction:
         count(before_compaction)
     _compact(restarted)
-    if after_compaction:
-        count(after_compaction)
     count_each(other=1)  # so that there is a newer revision to compact
     kubernetes.delete_pod(restarted)
     wait_until(lambda: has_leader(restarted), "the member has restarted")
@@ -142,7 +132,7 @@ def _passed_checks(deployment):
 def _lower_total_on_leader(kubernetes):
     """Lower the total on the leader's disk. Return all members, with the leader first."""
     wait_until(lambda: total_of(ENDPOINTS) > 50, "the total is large enough to be lowered")
-    leader, *followers = sorted(range(3), key=lambda member: not is_leader(member))
+    leader, *followers = members_with_leader_first()
     with kubernetes.paused(*followers):  # without a quorum, the leader can't count
         time.sleep(0.3)  # etcd writes new data to its database ten times a second
         lower_total(database_in(kubernetes.pods[leader].data_dir))
@@ -160,5 +150,4 @@ CORRUPTION_SCENARIOS = (
     changed_total_without_majority,
     restart_before_check,
     restart_after_deleted_damage,
-    diverged_revision,
 )

@@ -386,6 +386,10 @@ class Deployment:
             )
         return False
 
+    def damaged_members(self):
+        """Return the value of the metric that the alert EtcdDataDamaged watches."""
+        return self.controller_metrics.registry.get_sample_value("controller_damaged_members_total")
+
     def controller_message(self):
         """Return the text of the controller's last decision."""
         return self._status["says"]

@@ -28,6 +28,7 @@ from tests.members.healing.bucket_scenarios import BUCKET_SCENARIOS
 from tests.members.healing.corruption_scenarios import CORRUPTION_SCENARIOS
 from tests.members.healing.dashboard_scenario import dashboard
 from tests.members.healing.deployment import PROGRAMS, VOLUME_SIZE, Deployment, isolate
+from tests.members.healing.divergence_scenarios import DIVERGENCE_SCENARIOS
 from tests.members.healing.join_scenarios import join_under_load, joins
 from tests.members.healing.space_scenarios import SPACE_SCENARIOS
 from tests.members.healing.steps import (
@@ -491,6 +492,7 @@ SCENARIOS = {
         undone_update_without_member,
         dashboard,
         *CORRUPTION_SCENARIOS,
+        *DIVERGENCE_SCENARIOS,
         *SPACE_SCENARIOS,
         *BUCKET_SCENARIOS,
     )

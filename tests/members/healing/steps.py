@@ -243,6 +243,10 @@ def is_leader(number: int) -> bool:
     return status is not None and status.leader == status.header.member_id
 
 
+def members_with_leader_first() -> list[int]:
+    return sorted(range(3), key=lambda member: not is_leader(member))
+
+
 def has_leader(number: int) -> bool:
     """Return whether a member knows a leader."""
     status = member_process(number).status()
