@@ -262,6 +262,20 @@ groups:
         annotations:
           summary: etcd in {{ $labels.namespace }} has raised the alarm {{ $labels.alarm }}, so nothing is counted.
           runbook: docs/alerts.md#etcdalarmstands
+      # A new controller may replace a member before its first scrape, which `increase` would miss.
+      - alert: EtcdDataDamaged
+        expr: |-
+          sum by (cluster, namespace) (
+            increase(controller_damaged_members_total[1d]) > 0
+            or max_over_time((
+              controller_damaged_members_total
+              and on (cluster, namespace, pod) time() - process_start_time_seconds < 15 * 60
+            )[1d:1m])
+          ) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: An etcd member in {{ $labels.namespace }} was replaced, because its data differed from the others'.
+          runbook: docs/alerts.md#etcddatadamaged
       - alert: EtcdDatabaseNearlyFull
         expr: >-
           max by (cluster, namespace, member)

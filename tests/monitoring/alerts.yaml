@@ -453,6 +453,38 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="EtcdAlarmStands"}', value: 1}
+  - name: "EtcdDataDamaged: fires for a day"
+    interval: 1m
+    input_series:
+      - &watched_for_a_day
+        series: up{namespace="n", pod="etcd-0", app_kubernetes_io_name="etcd", app_kubernetes_io_part_of="ha-counter"}
+        values: 1x1500
+      - {series: 'controller_damaged_members_total{namespace="n", pod="a"}', values: 0x30 1x1470}
+      - {series: 'process_start_time_seconds{namespace="n", pod="a"}', values: 1x1500}
+    promql_expr_test:
+      - {eval_time: 30m, expr: *firing, exp_samples: []}
+      - {eval_time: 31m, expr: *firing, exp_samples: &damaged [{labels: '{alertname="EtcdDataDamaged"}', value: 1}]}
+      - {eval_time: 24h29m, expr: *firing, exp_samples: *damaged}
+      - {eval_time: 24h32m, expr: *firing, exp_samples: []}
+  - name: "EtcdDataDamaged: a controller finds the damage before its first scrape, and is soon replaced"
+    interval: 1m
+    input_series:
+      - *watched_for_a_day
+      - {series: 'controller_damaged_members_total{namespace="n", pod="a"}', values: _x30 1x2 stale}
+      - {series: 'process_start_time_seconds{namespace="n", pod="a"}', values: _x30 1790x2 stale}
+      - {series: 'controller_damaged_members_total{namespace="n", pod="b"}', values: _x33 0x1470}
+    promql_expr_test:
+      - {eval_time: 30m, expr: *firing, exp_samples: *damaged}
+      - {eval_time: 24h29m, expr: *firing, exp_samples: *damaged}
+      - {eval_time: 24h34m, expr: *firing, exp_samples: []}
+  - name: "EtcdDataDamaged: does not fire for old damage, when Prometheus begins to scrape the controller"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'controller_damaged_members_total{namespace="n", pod="a"}', values: _x30 1x30}
+      - {series: 'process_start_time_seconds{namespace="n", pod="a"}', values: _x30 100x30}
+    promql_expr_test:
+      - {eval_time: 40m, expr: *firing, exp_samples: []}
   - name: EtcdDatabaseNearlyFull
     interval: 1m
     input_series:

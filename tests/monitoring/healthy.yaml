@@ -2,12 +2,12 @@
 # beside them, as a second cluster. The namespace and the pods have the same names there, so that the series collide.
 # Without quotes, YAML would read `0x400` as a hexadecimal number.
 - series: up{namespace="n", pod="etcd-0", app_kubernetes_io_name="etcd", app_kubernetes_io_part_of="ha-counter"}
-  values: 1x400
+  values: 1x1500
 - series: up{namespace="n", pod="etcd-1", app_kubernetes_io_name="etcd", app_kubernetes_io_part_of="ha-counter"}
-  values: 1x400
-- {series: 'up{namespace="n", app_kubernetes_io_name="counter", app_kubernetes_io_part_of="ha-counter"}', values: 1x400}
+  values: 1x1500
+- {series: 'up{namespace="n", app_kubernetes_io_name="counter", app_kubernetes_io_part_of="ha-counter"}', values: 1x1500}
 - series: up{namespace="other", app_kubernetes_io_name="etcd", app_kubernetes_io_part_of="ha-counter"}
-  values: 1x400
+  values: 1x1500
 - series: process_start_time_seconds{namespace="n", pod="counter-1", app_kubernetes_io_part_of="ha-counter"}
   values: 100x400
 - {series: 'ha_counter_certificate_expiry_timestamp_seconds{namespace="n", pod="a"}', values: 31536000x400}
@@ -32,6 +32,7 @@
 - {series: 'controller_etcd_alarms{namespace="n", alarm="NOSPACE"}', values: '0x400'}
 - {series: 'controller_etcd_database_quota_bytes{namespace="n", member="etcd-0"}', values: 100x400}
 - {series: 'controller_etcd_database_in_use_bytes{namespace="n", member="etcd-0"}', values: 10x400}
+- {series: 'controller_damaged_members_total{namespace="n", pod="a"}', values: '0x400'}
 - {series: 'controller_all_well{namespace="n"}', values: 1x400}
 - {series: 'controller_decisions_total{namespace="n", row="all_well"}', values: 0+120x400}
 - {series: 'controller_epoch{namespace="n", pod="etcd-controller-1"}', values: 9x400}
