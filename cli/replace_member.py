@@ -1,7 +1,7 @@
 """`replace-member`: replace a member whose node or volume is permanently lost, or that needs another volume."""
 
 from cli import healthy_member, placement
-from cli.deployed import cluster_record
+from cli.deployed import cluster_record, losses
 from cli.deployment import Deployment
 from controller.record import WITHDRAW_COMMAND, ManualRequest, RequestKind
 from ha_counter.errors import CommandError
@@ -46,7 +46,7 @@ def _replace_lost(deployment: Deployment, member: int, yes: bool) -> None:
         f"This replaces etcd-{member} in {deployment.location}, which is not ready, and deletes its pod and its volume "
         "claim. Do this only if its node or volume is permanently lost. If the other members have no quorum, a new "
         "epoch begins with the newest data that they or the backup service have, and data that only this member has "
-        "are lost.",
+        f"are lost. {losses.RAISE_ADVICE}",
         yes,
     )
     if _is_healthy(deployment, member):

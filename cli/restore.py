@@ -92,7 +92,7 @@ def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> Man
         _confirm_latest(deployment, choice, yes)
         return ManualRequest("", RequestKind.CONTINUE)
     snapshot = None if choice.empty else _chosen_snapshot(deployment, choice)
-    _warn_about_unknown_totals(deployment)
+    _warn_about_losses(deployment)
     is_back = _confirmed_answer(deployment, snapshot, choice, yes) == BACK
     if not is_back and other_history.exists(deployment):
         other_history.confirm_merge(deployment, yes)
@@ -101,9 +101,10 @@ def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> Man
     return ManualRequest("", RequestKind.SNAPSHOT, snapshot["name"], back=is_back)
 
 
-def _warn_about_unknown_totals(deployment: Deployment) -> None:
+def _warn_about_losses(deployment: Deployment) -> None:
     if warning := other_history.describe_risk(deployment):
         print(warning, file=sys.stderr)
+    print(losses.RAISE_ADVICE, file=sys.stderr)
 
 
 def _chosen_snapshot(deployment: Deployment, choice: Choice) -> Snapshot:
@@ -128,13 +129,14 @@ def _chosen_snapshot(deployment: Deployment, choice: Choice) -> Snapshot:
 def _confirm_latest(deployment: Deployment, choice: Choice, yes: bool) -> None:
     if choice.count == BACK:
         raise CommandError("--count back: with latest, the count always continues; name another snapshot")
-    _warn_about_unknown_totals(deployment)
+    _warn_about_losses(deployment)
     if other_history.exists(deployment):
         other_history.confirm_merge(deployment, yes)
     elif not yes:
         confirm(
             f"A new epoch of etcd begins in {deployment.location} with the newest data that the members or the backup "
-            f"service have, and the count continues.\n{losses.describe_current(deployment)}",
+            f"service have. Increments are lost if neither these data nor the replicas have them.\n"
+            f"{losses.describe_current(deployment)}",
             yes,
         )
 

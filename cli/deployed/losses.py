@@ -8,15 +8,20 @@ from cli.deployed.totals import Total, Totals
 from cli.deployment import Deployment
 
 # A prompt lists at most this many counters, followed by the number of remaining counters.
-_MAX_LISTED = 10
+MAX_LISTED = 10
+
+RAISE_ADVICE = (
+    "If increments are lost, clients get duplicates. In that case, keep clients away from this deployment until you "
+    "have raised its counters (docs/recovery.md#raise-the-counters)."
+)
 
 
 def describe_current(deployment: Deployment) -> str:
     """Return a table of a deployment's first counters and totals, with a note if some totals could not be read."""
-    current = totals.read(deployment.kube, deployment.namespace, _MAX_LISTED)
+    current = totals.read(deployment.kube, deployment.namespace, MAX_LISTED)
     lines = []
     if rows := [(name, format_total(current.of(name))) for name in current.by_name if name or current.of(name)]:
-        lines = ["Current counters:", *_table(rows, current.omitted)]
+        lines = ["Current counters:", *format_table(rows, current.omitted)]
     elif current.is_known:
         lines = ["There are no counters."]
     return "\n".join(filter(None, [*lines, current.problem]))
@@ -28,10 +33,10 @@ def describe_with_prefix(listed: Totals, prefix: str) -> str:
     It shows some counters for each character that follows the prefix, so that `shop-1-...` can't hide `shop-10-...`.
     """
     groups = {start: [*names] for start, names in groupby(listed.by_name, lambda name: name[: len(prefix) + 1])}
-    shown = _MAX_LISTED if len(listed.by_name) <= _MAX_LISTED else max(_MAX_LISTED // len(groups), 1)
+    shown = MAX_LISTED if len(listed.by_name) <= MAX_LISTED else max(MAX_LISTED // len(groups), 1)
     lines = []
     for start, names in groups.items():
-        lines += _table([(name, format_total(listed.of(name))) for name in names[:shown]])
+        lines += format_table([(name, format_total(listed.of(name))) for name in names[:shown]])
         if len(names) > shown:
             lines.append(f"  and {len(names) - shown:,} more that begin with {start!r}")
     return "\n".join(lines)
@@ -48,7 +53,10 @@ def describe_difference(current: Totals, restored: Totals, location: str, source
             behind += current_total != restored_total
     problems = [each.problem for each in (current, restored) if each.problem]
     if rows:
-        lines = [f"These counters in {location} {'may be' if problems else 'are'} ahead of {source}:", *_table(rows)]
+        lines = [
+            f"These counters in {location} {'may be' if problems else 'are'} ahead of {source}:",
+            *format_table(rows),
+        ]
     elif problems:
         lines = [f"Any counter in {location} may be ahead of {source}."]
     else:
@@ -65,7 +73,7 @@ def describe_histories(own: Totals, other: Totals, location: str) -> str:
         for name in sorted({*own.by_name, *other.by_name})
         if own.of(name) != other.of(name)
     ]
-    lines = ["These totals differ:", *_table(rows)] if rows else ["No total differs."]
+    lines = ["These totals differ:", *format_table(rows)] if rows else ["No total differs."]
     return "\n".join(filter(None, [f"The bucket has another history of the count in {location}.", *lines, own.problem]))
 
 
@@ -78,7 +86,7 @@ def describe_dropped(other: Totals, restored: Totals, source: str) -> str:
     ]
     if not rows:
         return f"The bucket has another history, but none of its counters is ahead of {source}."
-    return "\n".join(["The bucket has another history. Rolling back discards these totals:", *_table(rows)])
+    return "\n".join(["The bucket has another history. Rolling back discards these totals:", *format_table(rows)])
 
 
 def _may_be_ahead(total: Total, restored: Total) -> bool:
@@ -93,12 +101,12 @@ def format_total(total: Total) -> str:
     return f"{total:,}" if isinstance(total, int) else total
 
 
-def _table(rows: Sequence[tuple[str, ...]], omitted: int = 0) -> list[str]:
+def format_table(rows: Sequence[tuple[str, ...]], omitted: int = 0) -> list[str]:
     """Format the first rows as aligned lines, and add an "and N more" line for the rest.
 
     Each row begins with a counter's name. `omitted` is the number of counters that the caller has already left out.
     """
-    listed = [(format_name(name), *cells) for name, *cells in rows[:_MAX_LISTED]]
+    listed = [(format_name(name), *cells) for name, *cells in rows[:MAX_LISTED]]
     name_width, *widths = (max(map(len, column)) for column in zip(*listed, strict=True))
     lines = [f"  {name:<{name_width}}  {' '.join(map(str.rjust, cells, widths))}" for name, *cells in listed]
     more = len(rows) - len(listed) + omitted

@@ -44,6 +44,12 @@ def test_unconfirmed_or_unclear_command_changes_nothing(run, kube, capsys, words
     assert kube.manual_requests == []
 
 
+@pytest.mark.parametrize("words", [["restore", "latest"], ["restore", "--empty"], ["replace-member", "2"]])
+def test_prompt_before_a_loss_names_the_remedy(run, capsys, words):
+    assert run(*words) == 1
+    assert "docs/recovery.md#raise-the-counters" in capsys.readouterr().err
+
+
 def test_confirmation_prompt_goes_to_standard_error(run, capsys, monkeypatch):
     monkeypatch.setattr(sys, "stdin", io.StringIO("n\n"))
     monkeypatch.setattr(sys.stdin, "isatty", lambda: True)

@@ -44,7 +44,7 @@ def test_restore_is_requested_and_awaited(run, kube, capsys, words, request_):
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        (["latest"], "the count continues.\nCurrent counters:\n  (no name)      12\n  credit"),
+        (["latest"], "replicas have them.\nCurrent counters:\n  (no name)      12\n  credit"),
         (["snapshot-1"], "  credit-notes  351 now, 311 in the snapshot\nback: The counters are rolled back"),
         ([f"--file={__file__}", "--count=back"], "ahead of the file:\n  (no name)      12 now,  10 in the file\n"),
         (["--empty", "--count=back"], "  invoices        7 now, 0 in empty data\nThe counters are rolled back"),

@@ -180,7 +180,7 @@ def test_deploy_works_without_permission_to_list_pods(stack, kubeconfig, warning
 def test_up_fails_if_cluster_lacks_the_counter(new_stack, kubeconfig):
     new_stack.nodes.add("a")
 
-    with pytest.raises(CommandError, match=r"state has the counter, but the namespace .*`pulumi up --refresh`"):
+    with pytest.raises(CommandError, match=r"may be lost.*`pulumi up --refresh`.*recovery.md#the-namespace-is-gone"):
         run_unchanged(new_stack, kubeconfig)
 
 

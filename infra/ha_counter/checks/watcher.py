@@ -102,8 +102,9 @@ class _Watcher:
         if self._cluster.get(named("Deployment", self._namespace, "counter-deployment")) is None:
             raise pulumi.RunError(
                 f"The stack's state has the counter, but the namespace {self._namespace} of {self._cluster.context} "
-                "does not. If the cluster was replaced, or the counter was deleted, run `pulumi up --refresh`. The "
-                "count then continues from the volumes or the bucket, if there are any"
+                "does not. If the counter was deleted, or the cluster was replaced, increments may be lost. Stop your "
+                "clients before you run `pulumi up --refresh`, and raise the counters before they return. The steps "
+                "are in docs/recovery.md#the-namespace-is-gone, or in docs/recovery.md#the-cluster-is-gone"
             )
 
     def wait_for_old_replicas(self) -> list[str]:
