@@ -46,7 +46,7 @@ class _Limit:
 class Room:
     """Decides which clients may add an idempotency key or a counter.
 
-    One thread calls `update`, and another thread calls `admits`.
+    One thread calls `update`, and other threads call `admits`.
     """
 
     def __init__(self, size: int, max_counters: int) -> None:

@@ -35,7 +35,7 @@ class Settings(EtcdSettings):
     loopback_port: int = variable(
         "LOOPBACK_PORT",
         whole_number(0, 65535),
-        "a TCP port on 127.0.0.1 that serves /status and /fetch without a token (default: none)",
+        "a TCP port on 127.0.0.1 that serves /status, /fetch and /raise without a token (default: none)",
         "0",
     )
     controller_status_url: str = variable(

@@ -13,6 +13,7 @@ No ID is used twice. HASH is the hash of an Idempotency-Key and its counter's na
 """
 
 import hashlib
+import re
 
 from etcd.errors import UnreadableKeyError
 from service.epochs import Epoch, parse_epoch
@@ -23,6 +24,14 @@ RESULT_PREFIX = b"k"
 VIEW_PREFIX = b"v/"
 AGES = b"ages"
 EPOCH = b"epoch"
+
+# The name of a counter. `.` and `..` are not allowed, because clients resolve such paths before they send them.
+NAME_PATTERN = re.compile(r"(?!\.\.?$)[A-Za-z0-9._~-]{1,100}")
+NAME_RULE = "1 to 100 letters of ASCII, digits, '.', '_', '~' or '-', and not '.' or '..' alone"
+
+# The largest number that a counter can skip to. It leaves seven trillion numbers before a total exceeds JavaScript's
+# Number.MAX_SAFE_INTEGER.
+MAX_ABOVE = 9 * 10**15
 
 # The key range that replicas watch. It covers results, totals, views and receipts.
 WATCHED_RANGE = (b"k", b"x")

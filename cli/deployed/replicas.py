@@ -1,17 +1,21 @@
 """The counter's replicas, which remember the count while etcd does not answer."""
 
 import json
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Object
 from tools.kube.kube import Kube
-from tools.kube.pod_http import call_pod, first_pod, pods_of
+from tools.kube.pod_http import NotFoundError, call_pod, first_pod, pods_of
 from tools.waiting import wait_for
 
 # Phases of terminated pods. Kubernetes keeps such pods for a while alongside their replacements.
 _TERMINATED_PHASES = ("Failed", "Succeeded")
+
+# Seconds to wait for a raise. The replica itself waits three seconds for etcd.
+_RAISE_TIMEOUT = 15.0
 
 
 def wait_until_counting(kube: Kube, namespace: str) -> None:
@@ -42,6 +46,18 @@ def count(kube: Kube, namespace: str) -> int | None:
         return None
 
 
+def raise_totals(kube: Kube, namespace: str, numbers: Mapping[str, int]) -> dict[str, Any]:
+    """Have a replica raise counters, and return its response (see `RaiseTotals`). Raises CommandError."""
+    pod, body = first_pod(kube, namespace, "counter"), json.dumps(numbers).encode()
+    if port := _variable(pod, "LOOPBACK_PORT"):
+        with suppress(NotFoundError):
+            return dict(json.loads(call_pod(kube, pod, int(port), "PUT", "/raise", body, timeout=_RAISE_TIMEOUT)))
+    raise CommandError(
+        f"the replica {pod['metadata']['name']} is too old to raise counters. Upgrade the deployment to 1.8.0 or "
+        "later, or follow the runbook of its release"
+    )
+
+
 def may_hold_newest_count(kube: Kube, namespace: str) -> bool:
     """Return whether the newest count may be lost if the replicas are deleted.
 
@@ -64,7 +80,7 @@ def may_hold_newest_count(kube: Kube, namespace: str) -> bool:
 def _read(kube: Kube, pod: Object, path: str) -> dict[str, Any]:
     """GET a path from a replica, and return the JSON response. Raises CommandError.
 
-    A replica that requires tokens also has a loopback port without authentication, so that port is used if it exists.
+    The loopback port needs no token. Before 1.8.0, a replica has that port only if it requires tokens.
     """
     return dict(json.loads(call_pod(kube, pod, int(_variable(pod, "LOOPBACK_PORT") or 8080), "GET", path)))
 

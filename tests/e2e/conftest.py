@@ -20,11 +20,12 @@ from tools.waiting import wait_for
 
 CLUSTER = "ha-counter-test"
 
-# The order in which the test files, and one individual test, run. Those in ALWAYS run regardless of the time limit. All
-# others are skipped once MINUTES have passed.
+# The order in which the test files, and two individual tests, run. Those in ALWAYS run regardless of the time limit.
+# All others are skipped once MINUTES have passed.
 ALWAYS = (
     *("test_walk_through", "test_losses", "test_command", "test_cluster_loss", "test_upgrades"),
     "test_tokens_lock_out_strangers_and_removed_clients",
+    "test_runbook_raises_counters_after_lost_increments",
 )
 AS_TIME_ALLOWS = (
     *("test_production", "test_up_again", "test_recovery", "test_placement", "test_access", "test_neighbors"),

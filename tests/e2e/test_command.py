@@ -104,6 +104,12 @@ def test_deleted_counter_is_restored_from_an_export(ha_counter, system):
     assert increment("invoices-201", 1) == 8
 
 
+def test_operator_role_suffices_to_raise_counter(ha_counter, system):
+    assert "credit-notes  new, next number 1,000" in ha_counter("raise", "credit-notes", "999", exit_code=1)
+    assert "created credit-notes at 999" in ha_counter("raise", "credit-notes", "999", "--yes")
+    assert system.get_json("/increment/credit-notes")["value"] == 1000
+
+
 def test_impersonated_reader_cannot_delete(installation, system, tmp_path):
     """Like `kubectl exec`, the command is refused when it impersonates a reader, although the real user is an admin."""
     urllib.request.urlopen(f"{system.address}/increment/guarded", b"").close()

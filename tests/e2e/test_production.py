@@ -1,10 +1,13 @@
 """The stack from docs/production.md, deployed next to the shared test stack, with a local registry and bucket."""
 
+import csv
 import json
 import os
+import pty
 import secrets
-import subprocess
+import sqlite3
 import sys
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -13,10 +16,9 @@ import yaml
 
 from chaos.system import System
 from counter.http.access import token_hash
-from local.cluster import binaries
 from local.garage import REGION, running_garage
 from tests.docs.pages import ROOT, RUNBOOK, blocks, script
-from tests.e2e.commands import copy_of_checkout, run, wait_for_upload
+from tests.e2e.commands import CONNECT, copy_of_checkout, run, wait_for_upload
 from tools.waiting import wait_for
 
 NAMESPACE = "prod"
@@ -63,14 +65,16 @@ class Production:
         key = secrets.token_hex()
         return wait_for("an increment", lambda: self.post(counter, TOKEN, key)[1])
 
-    def shell(self, commands, token):
-        """Return the exit code of shell commands, and the lines that they print."""
-        path = os.pathsep.join([str(binaries.kubernetes("kubectl").parent), os.environ["PATH"]])
-        environment = {**os.environ, **self.system.layout.environment, "PATH": path, "COUNTER_TOKEN": token}
-        completed = subprocess.run(
-            ["bash", "-c", commands], cwd=self.checkout, env=environment, stdout=subprocess.PIPE, text=True
-        )
-        return completed.returncode, completed.stdout.splitlines()
+    def confirm(self, command):
+        """Run a `ha-counter` command line at a terminal, answer its prompt with yes, and return all that it prints."""
+        keyboard, terminal = pty.openpty()
+        try:
+            os.write(keyboard, b"y\n")
+            script = f'ha-counter() {{ "{sys.executable}" -m cli "$@"; }}; {command} < {os.ttyname(terminal)}'
+            return run(["bash", "-c", script], self.checkout, KUBECONFIG=str(self.system.layout.kubeconfig))
+        finally:
+            os.close(keyboard)
+            os.close(terminal)
 
 
 @pytest.fixture
@@ -120,9 +124,8 @@ def test_production_stack_requires_tokens_and_uploads_backups(production, garage
 
 
 def test_runbook_raises_counters_after_lost_increments(production, garage, system):
-    highest, function, console = blocks(RUNBOOK, "Raise the counters")
-    (production.checkout / "highest.txt").write_text(highest)
-    commands = function + script(console, CONTEXT=system.layout.name, NAMESPACE=NAMESPACE)
+    query, console = blocks(RUNBOOK, "Raise the counters")
+    command = script(console, CONTEXT=system.layout.name, NAMESPACE=NAMESPACE)
     uploaded = {"orders": 5, "invoices-2025": 120}
     stored = {"orders": 8, "invoices-2025": 120, "invoices-2026": 449}
 
@@ -136,12 +139,25 @@ def test_runbook_raises_counters_after_lost_increments(production, garage, syste
     production.make("up")
     assert production.totals() == uploaded
 
-    code, [*results, summary] = production.shell(commands, WRONG_TOKEN)
-    assert (code, summary, production.totals()) == (1, "0 done, 3 failed", uploaded)
-    assert all("FAILED: status 401" in line for line in results)
-
-    printed = console.splitlines()[1:]
-    assert production.shell(commands, TOKEN) == (0, printed)
+    export(stored, query, production.checkout / "highest.csv")
+    output = production.confirm(command)
+    _, plan, result = console.split("...\n")
+    assert plan.removesuffix("y\n") in output
+    assert output.endswith(result)
+    assert production.confirm(command).endswith("0 raised, 3 already high enough\n")
     assert production.totals() == stored
-    assert production.shell(commands, TOKEN) == (0, [line.replace("raised", "high enough") for line in printed])
     assert [production.increment(name) for name in stored] == [9, 121, 450]
+
+    replica = system.in_namespace(NAMESPACE).pods("counter")[0]["status"]["podIP"]
+    connect = ["exec", "stranger", "--", "python", "-c", CONNECT, f"{replica}:8080", f"{replica}:8083"]
+    assert system.in_namespace("default").kubectl(*connect).split() == [f"{replica}:8080"]
+
+
+def export(highest, query, path):
+    """Store orders up to these highest numbers, and save the query's result as CSV, with a header."""
+    with closing(sqlite3.connect(":memory:")) as database, path.open("w", newline="") as file:
+        database.execute("CREATE TABLE orders (series, number)")
+        orders = [(series, number + 1) for series in highest for number in range(highest[series])]
+        database.executemany("INSERT INTO orders VALUES (?, ?)", [*orders, ("invoices-2027", None)])
+        rows = database.execute(query)
+        csv.writer(file).writerows([[column[0] for column in rows.description], *rows])

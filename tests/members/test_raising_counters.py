@@ -1,101 +1,195 @@
-"""The program in the runbook's "Raise the counters", on a real replica. tests/e2e runs it through kubectl."""
+"""`ha-counter raise` with real members and a real replica. tests/e2e runs it through Kubernetes."""
 
-import subprocess
-import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from urllib.parse import urlsplit
+from contextlib import ExitStack
+from functools import partial
 
 import pytest
 import requests
+from click.testing import CliRunner
 
-from tests.docs.pages import RUNBOOK, blocks
+from cli.__main__ import main
+from cli.deployed import replicas
+from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.replica_process import replica_process
 from tests.ports import unused_port
+from tools.kube.pod_http import first_pod
 
 pytestmark = pytest.mark.slow
 
-_, FUNCTION, _ = blocks(RUNBOOK, "Raise the counters")
-_, PROGRAM, _ = FUNCTION.split("'")
+
+class Operator:
+    """A user of the command. Only Kubernetes is fake: it leads to the cluster's etcdctl, and to the replica's port."""
+
+    def __init__(self, cluster, url, port):
+        self.url, self.port, self.kube = url, port, FakeDeployment()
+        self.kube.execute = lambda _namespace, _pod, _container, words: cluster.etcdctl(*words[1:])
+        self.kube.add_pod("etcd", local_port=0)
+        self.use_port(port)
+
+    def use_port(self, port):
+        self.kube.add_pod("counter", port, 8083)
+        container = {"name": "counter", "env": [{"name": "LOOPBACK_PORT", "value": "8083"}] if port else []}
+        self.kube.put(first_pod(self.kube, NAMESPACE, "counter") | {"spec": {"containers": [container]}})
+
+    def run(self, *words, stdin=""):
+        result = CliRunner().invoke(main, words, input=stdin, catch_exceptions=False)
+        return result.exit_code, result.output
+
+    def raise_all(self, highest):
+        return self.run("raise", "--file=-", "--yes", stdin="".join(f'"{name}",{highest[name]}\n' for name in highest))
+
+    def increment(self, name):
+        return requests.post(f"{self.url}/increment/{name}".rstrip("/"), timeout=TIMEOUT).json()["value"]
+
+    def totals(self):
+        counters = requests.get(f"{self.url}/counters", timeout=TIMEOUT).json()["counters"]
+        return {each["name"]: each["value"] for each in counters}
 
 
-@pytest.fixture(scope="module")
-def replica(own_cluster):
-    with replica_process(own_cluster) as url:
-        yield url
+@pytest.fixture
+def start(own_cluster, monkeypatch):
+    """Yield a function that starts a replica with additional environment variables, and returns its operator."""
+    for prefix in ("n/", "w/"):
+        own_cluster.etcdctl("del", "--prefix", prefix)
+    with ExitStack() as stack:
+
+        def start(**variables):
+            port = unused_port()
+            url = stack.enter_context(replica_process(own_cluster, LOOPBACK_PORT=str(port), **variables))
+            operator = Operator(own_cluster, url, port)
+            monkeypatch.setattr("cli.deployment.Kube", lambda *_: operator.kube)
+            return operator
+
+        yield start
 
 
-@pytest.fixture(autouse=True)
-def new_counters(own_cluster):
-    own_cluster.etcdctl("del", "--prefix", "n/")
+@pytest.fixture
+def operator(start):
+    return start()
 
 
-def raise_counters(url, content):
-    """Run the program on a file's content, without a token. Return its exit code, and the lines that it prints."""
-    command = [sys.executable, "-c", PROGRAM.replace("127.0.0.1:8080", urlsplit(url).netloc)]
-    completed = subprocess.run(command, input=f"\n{content}", stdout=subprocess.PIPE, encoding="utf-8")
-    return completed.returncode, completed.stdout.splitlines()
+def test_counters_continue_with_exactly_the_next_number(start, capfd):
+    operator = start()
+    operator.raise_all({"orders": 5, "ahead": 120})
+    highest = {"orders": 8, "ahead": 100, "new": 1, "unused": 0, "": 9 * 10**15}
+
+    code, output = operator.raise_all(highest)
+
+    assert code == 0
+    assert "created new at 1\ncreated (no name) at 9,000,000,000,000,000\n3 raised, 2 already high enough" in output
+    assert "0 raised, 5 already high enough" in operator.raise_all(highest)[1]
+    assert [*map(operator.increment, highest)] == [9, 121, 2, 1, 9 * 10**15 + 1]
+    assert "raised the counter 'orders' to 8" in capfd.readouterr().out
 
 
-def totals(url):
-    return {each["name"]: each["value"] for each in requests.get(f"{url}/counters", timeout=TIMEOUT).json()["counters"]}
+def test_long_prompt_begins_with_mistyped_name(operator, tmp_path):
+    operator.raise_all(totals := {"invoices": 400, "orders": 5})
+    (tmp_path / "list").write_text("".join(f"A-{n} 1\n" for n in range(30)) + "orders 8\nInvoices 449")
+
+    code, output = operator.run("raise", f"--file={tmp_path / 'list'}")
+
+    assert (code, operator.totals()) == (1, totals)
+    assert "will be created:\n  Invoices  new, next number 450 (similar to invoices)\n" in output
+    assert "  and 21 more\nThese counters will be raised:\n  orders  5 now, next number 9\n" in output
 
 
-def test_files_of_databases_and_spreadsheets_are_accepted(replica):
-    content = '\ufeff"csv","0010"\r\n\r\nexcel;09\r\n psql | 5000000000 \nmysql\t1\nunused 0\n"" 7'
-
-    code, lines = raise_counters(replica, content)
-
-    assert (code, lines[-1]) == (0, "6 done, 0 failed")
-    assert totals(replica) == {"csv": 10, "excel": 9, "psql": 5_000_000_000, "mysql": 1, "": 7}
-
-
-def test_invalid_lines_fail_and_change_nothing(replica):
-    invalid = ["series,max", "449", ",449", "orders", '"orders 5', "orders?by=5& 9", "orders#2 9", "/ 9", "Müller 9"]
-    invalid += [f"orders {number}" for number in ("1,449", "1.449", "1 449", "INV-449", "-5", "NULL", "9" * 17)]
-
-    code, lines = raise_counters(replica, "\n".join([*invalid, "valid 3"]))
-
-    assert [line.partition(": FAILED: ")[0] for line in lines[:-2]] == invalid
-    assert (code, lines[-2:]) == (1, ["valid 3: raised", f"1 done, {len(invalid)} failed"])
-    assert totals(replica) == {"valid": 3}
+def test_mistakes_change_nothing(operator):
+    for words, message in [
+        (["--file=-", "--yes"], "nothing was changed: line 2"),
+        (["--file=-"], "needs --yes"),
+        (["--file=-", "--yes", "orders", "8"], "either NAME and NUMBER, or --file"),
+        (["8", "--yes"], "either NAME and NUMBER, or --file"),
+        (["orders", "1,449", "--yes"], "the number is '1,449'"),
+        (["INV/2026", "8", "--yes"], "the name is 'INV/2026'"),
+    ]:
+        code, output = operator.run("raise", *words, stdin="orders,8\ncredit,2026,")
+        assert (code != 0, message in output, operator.totals()) == (True, True, {}), output
 
 
-def test_empty_file_fails(replica):
-    assert raise_counters(replica, "") == (1, ["0 done, 0 failed"])
+def test_replica_without_the_route_is_too_old(operator):
+    for port in (0, int(operator.url.rpartition(":")[2])):  # the client port has no such route, either
+        operator.use_port(port)
+        code, output = operator.run("raise", "orders", "8")
+        assert (code, "too old to raise counters" in output) == (1, True)
 
 
-def test_missing_response_fails():
-    code, lines = raise_counters(f"http://127.0.0.1:{unused_port()}", "orders 8")
+def test_route_refuses_pages_neighbors_and_bad_bodies(operator):
+    url, send = f"http://127.0.0.1:{operator.port}/raise", partial(requests.request, json={"a": 8}, timeout=TIMEOUT)
 
-    assert (code, lines[-1]) == (1, "0 done, 1 failed")
-
-
-def test_hundreds_of_counters_are_raised(replica):
-    highest = {f"invoices-{number}": number for number in range(1, 501)}
-
-    code, _ = raise_counters(replica, "".join(f"{name} {number:05}\n" for name, number in highest.items()))
-
-    assert (code, totals(replica)) == (0, highest)
+    assert [send(method, url).status_code for method in ("GET", "POST")] == [405, 405]
+    assert send("PUT", url, headers={"Origin": "http://example.com"}).status_code == 403
+    assert {send("PUT", url, json=body).status_code for body in ([8], {"a b": 8}, {"a": 8.5}, {"a": -1})} == {400}
+    with pytest.raises(requests.ConnectionError):
+        send("PUT", url.replace("127.0.0.1", "127.0.0.2"))
+    assert operator.totals() == {}
 
 
-def test_counter_in_use_continues_without_a_gap(replica):
-    highest, values, is_done = 1_000_000, [], threading.Event()
+def test_counters_that_stay_behind_are_named(start, own_cluster):
+    own_cluster.etcdctl("put", "n/orders", "5")
+    own_cluster.etcdctl("put", "n/invalid", "5")
+    operator = start(MAX_COUNTERS="1")
+    own_cluster.etcdctl("put", "n/invalid", "5,000")
+    probe = partial(requests.post, f"{operator.url}/increment/new?limit=0", timeout=TIMEOUT)
+    wait_until(lambda: probe().status_code == 429, "the replica notices that the capacity is used up")
 
-    def count():
+    code, output = operator.raise_all({"invalid": 8, "new": 8, "orders": 8})
+
+    assert (code, operator.increment("orders")) == (1, 9)
+    assert "  invalid: etcd's key n/invalid must be a whole number" in output
+    assert "  new: there is no capacity for new counters" in output
+
+
+def test_command_continues_after_an_outage(operator, own_cluster, monkeypatch):
+    highest, raise_totals = {f"n-{number}": number for number in range(1, 251)}, replicas.raise_totals
+
+    def hang_in_second_batch(kube, namespace, numbers):
+        with ExitStack() as stack:
+            for member in own_cluster.members if "n-101" in numbers else ():
+                member.pause()
+                stack.callback(member.resume)
+            return raise_totals(kube, namespace, numbers)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(replicas, "raise_totals", hang_in_second_batch)
+        code, output = operator.raise_all(highest)
+
+    assert code == 1
+    assert f"  {', '.join([*highest][100:])}: counter: etcd did not confirm" in output
+    wait_until(lambda: operator.raise_all(highest)[0] == 0, "the command succeeds once etcd is back")
+    assert operator.totals() == highest
+
+
+def test_deletion_undoes_too_large_a_number(operator, own_cluster):
+    operator.raise_all({"orders": 4490, "": 4490})
+    operator.run("delete", "orders", "--yes")
+    own_cluster.etcdctl("del", "n/")
+    operator.raise_all({"orders": 449, "": 449})
+
+    assert [operator.increment("orders"), operator.increment("")] == [450, 450]
+
+
+def test_raises_beside_clients_give_no_duplicate(start):
+    operators, values, is_done = [start(), start()], [], threading.Event()
+
+    def count(operator):
         while not is_done.is_set():
-            values.append(requests.post(f"{replica}/increment/orders", timeout=TIMEOUT).json()["value"])
+            values.append(operator.increment("orders"))
 
     with ThreadPoolExecutor(10) as threads:
-        clients = [threads.submit(count) for _ in range(10)]
+        clients = [threads.submit(count, operator) for operator in operators * 5]
         try:
             wait_until(lambda: values, "clients count")
-            results = [raise_counters(replica, f"orders {highest}")[1][0] for _ in range(2)]
-            wait_until(lambda: values[-1] > highest, "clients continue above the number")
+            for distance in [1, 10, 30, 100, 300, 100_000] * 5:  # clients overtake some of the numbers
+                highest = max(values) + distance
+                assert operators[1].run("raise", "orders", str(highest), "--yes")[0] == 0
+                values.append(value := operators[0].increment("orders"))
+                assert value > highest
         finally:
             is_done.set()
 
     assert not any(client.exception() for client in clients)
-    assert results == [f"orders {highest}: raised", f"orders {highest}: high enough"]
-    assert sorted(value for value in values if value >= highest) == [*range(highest + 1, totals(replica)["orders"] + 1)]
+    assert len(values) == len(set(values))
+    assert sorted(value for value in values if value >= highest) == [*range(highest + 1, max(values) + 1)]

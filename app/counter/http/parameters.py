@@ -9,19 +9,15 @@ import falcon
 
 from counter.http.environ import MISSPELLED_KEY_HEADER
 from counter.http.idempotency_key import normalized_key
+from etcd.keys import MAX_ABOVE, NAME_PATTERN, NAME_RULE
 from service.falcon_app import MAX_QUOTED
 
 _Default = TypeVar("_Default", str, None)
 
-# `.` and `..` are not allowed, because clients resolve such paths before they send them.
-_NAME = re.compile(r"(?!\.\.?$)[A-Za-z0-9._~-]{1,100}")
 _MAX_BY = 1_000_000
 
 # JavaScript's Number.MAX_SAFE_INTEGER. Larger integers lose precision there.
 _MAX_LIMIT = 2**53 - 1
-
-# Leaves seven trillion numbers before a total exceeds Number.MAX_SAFE_INTEGER.
-_MAX_ABOVE = 9 * 10**15
 
 # Browsers and Turbo state a request's purpose in _PURPOSE_HEADERS. Next.js and htmx send _PREFETCH_HEADERS only when
 # they prefetch.
@@ -36,10 +32,9 @@ def check_name(environ: Mapping[str, Any], counter_name: str) -> None:
 
     A trailing slash without a name is also rejected, because it usually comes from an empty variable in a script.
     """
-    if (counter_name or environ["PATH_INFO"].endswith("/")) and not _NAME.fullmatch(counter_name):
+    if (counter_name or environ["PATH_INFO"].endswith("/")) and not NAME_PATTERN.fullmatch(counter_name):
         raise falcon.HTTPBadRequest(
-            description=f"The counter's name is {_quote(counter_name)}, but must be 1 to 100 letters of ASCII, digits, "
-            "'.', '_', '~' or '-', and not '.' or '..' alone."
+            description=f"The counter's name is {_quote(counter_name)}, but must be {NAME_RULE}."
         )
 
 
@@ -54,7 +49,7 @@ def limit_and_above(environ: Mapping[str, Any]) -> tuple[int | None, int]:
     """Return the parameters `limit` (None if absent) and `above` (0 if absent)."""
     if not environ["QUERY_STRING"]:  # the common case
         return None, 0
-    return _whole_number(environ, "limit", 0, _MAX_LIMIT), _whole_number(environ, "above", 0, _MAX_ABOVE) or 0
+    return _whole_number(environ, "limit", 0, _MAX_LIMIT), _whole_number(environ, "above", 0, MAX_ABOVE) or 0
 
 
 def key(environ: Mapping[str, Any], *, is_required: bool) -> str | None:

@@ -21,7 +21,7 @@ from ha_counter.resources.workloads import AWAIT_ROLLOUT, SKIP_AWAIT, make_disru
 _LABELS = labels(Workload.COUNTER, "api")
 _PORTS = PORTS[Workload.COUNTER]
 
-# The port on which `ha-counter status` reads without a token. It listens only on loopback, so it is not declared as a
+# The port that the command `ha-counter` uses without a token. It listens only on loopback, so it is not declared as a
 # container port.
 _LOOPBACK_PORT = 8083
 
@@ -87,7 +87,7 @@ def _service(shared: SharedArgs) -> core.ServiceSpecArgs:
 def _pods(shared: SharedArgs, endpoints: Endpoints) -> core.PodTemplateSpecArgs:
     # The client list is part of the pod template, so changing it replaces the replicas.
     clients = shared.settings["clients"]
-    access = {"COUNTER_CLIENTS": json.dumps(clients, sort_keys=True), "LOOPBACK_PORT": str(_LOOPBACK_PORT)}
+    access = {"COUNTER_CLIENTS": json.dumps(clients, sort_keys=True)}
     memory = shared.settings["etcd_memory_limit"]
     return pod_template(
         shared,
@@ -108,6 +108,7 @@ def _pods(shared: SharedArgs, endpoints: Endpoints) -> core.PodTemplateSpecArgs:
             "KEY_RETENTION": str(shared.settings["key_retention"]),
             "REQUIRE_IDEMPOTENCY_KEY": "true" if shared.settings["require_idempotency_key"] else "false",
             "LOG_LEVEL": shared.settings["counter_log_level"],
+            "LOOPBACK_PORT": str(_LOOPBACK_PORT),
             **(access if clients else {}),
         },
         # Probes use a different port than clients. Otherwise an overloaded replica would fail its probes and be

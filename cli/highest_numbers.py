@@ -1,0 +1,179 @@
+"""Reads the list for `raise`: counters' names and highest numbers, as databases and spreadsheets export them.
+
+A number that is read too high leaves a gap. One that is read too low, or is overlooked, causes duplicates. So a line
+that could mean two things is an error.
+"""
+
+import codecs
+import csv
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+
+from etcd import keys
+from ha_counter.errors import CommandError
+
+# The comma comes last, because it may be part of a number in lines with another delimiter.
+_DELIMITERS = "\t|;,"
+
+# Three zeros after a point or a comma may be thousands.
+_NUMBER = re.compile(r"0*([0-9]{1,16})(?:[.,]00?)?")
+_NO_NUMBER = ("", "null", r"\n")  # in lowercase; PostgreSQL and MySQL export NULL as \N
+
+# Matches a cell that was meant to be a number, so that its line is no header. Spreadsheets' errors begin with #.
+_FAILED_NUMBER = re.compile(r"\d|^[#=]|^(n/?a|nan|-?inf(inity)?|none|error|unknown|true|false|\W+)$", re.IGNORECASE)
+
+# Below the first number, a line is a header only if it has such a word, or repeats an earlier header.
+_HEADER_WORD = re.compile(r"max|highest|number|total|value", re.IGNORECASE)
+
+_RULER_OR_ROW_COUNT = re.compile(r'[-=+|:,;"\s\u2500-\u257f]+|\(\d+ [^\d()]+\)|\d+ rows? (in set|selected)\b.*')
+
+# The maximum number of characters that a message quotes.
+_MAX_QUOTED = 120
+
+
+@dataclass
+class HighestNumbers:
+    by_name: dict[str, int] = field(default_factory=dict)
+    skipped: list[str] = field(default_factory=list)  # a message for each line that is not empty, and has no number
+
+
+@dataclass(frozen=True)
+class _Row:
+    line_number: int
+    text: str
+    delimiter: str  # " " if the line has none of _DELIMITERS
+    cells: list[str]
+
+    @property
+    def filled_columns(self) -> list[int]:
+        return [column for column, cell in enumerate(self.cells) if cell]
+
+
+def parse_name(text: str) -> str:
+    """Return a counter's name, or "" for the counter without a name. Raises CommandError."""
+    name = text.strip()
+    if name and not keys.NAME_PATTERN.fullmatch(name):
+        raise CommandError(
+            f'the name is {_quote(name)}, but must be {keys.NAME_RULE}. The recipe "No gaps" escapes its series with '
+            "`counter_name`, so the series INV/2026 has the counter INV~2f~2026"
+        )
+    return name
+
+
+def parse_number(text: str) -> int:
+    """Return a highest number. Raises CommandError."""
+    match = _NUMBER.fullmatch(text.strip())
+    if not match or int(match[1]) > keys.MAX_ABOVE:
+        raise CommandError(
+            f"the number is {_quote(text)}, but must be a whole number from 0 to {keys.MAX_ABOVE}, in digits only, "
+            "such as 1449"
+        )
+    return int(match[1])
+
+
+def parse_file(content: bytes) -> HighestNumbers:
+    """Return the largest number of each name. Raises CommandError, which names the first line that is wrong."""
+    rows = _read_rows(_decode(content))
+    has_delimiters = any(row.delimiter != " " and _NUMBER.fullmatch(row.cells[-1]) for row in rows)
+    highest, headings = HighestNumbers(), set[str]()
+    for row in rows:
+        line = f"line {row.line_number}, {_quote(row.text)}"
+        if _RULER_OR_ROW_COUNT.fullmatch(row.text):
+            highest.skipped.append(f"{line}: a ruler or a row count")
+        elif row.text in headings or _is_heading(row, is_at_top=not highest.by_name, has_delimiters=has_delimiters):
+            headings.add(row.text)
+            highest.skipped.append(f"{line}: a title or a header")
+        else:
+            try:
+                name, number = _parse_row(row, has_delimiters=has_delimiters)
+            except CommandError as error:
+                raise CommandError(f"{line}: {error}") from None
+            if number is None:
+                highest.skipped.append(f"{line}: it has no number")
+            else:
+                highest.by_name[name] = max(number, highest.by_name.get(name, 0))
+    if not highest.by_name:
+        raise CommandError("no line has a counter's name and its highest number, such as: orders,449")
+    return highest
+
+
+def _decode(content: bytes) -> str:
+    """Return a file's text. Names are ASCII, so all encodings except UTF-16 differ only in titles and headers."""
+    is_utf_16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) or content[1:2] == b"\0"
+    text = content.decode("utf-16" if is_utf_16 else "utf-8", errors="replace")
+    if "\0" in text:
+        raise CommandError("the file is not text in one encoding: save it as CSV, in UTF-8")
+    # Concatenated files have several byte order marks. SQLite and psql can draw tables with box characters.
+    return text.replace("\ufeff", "").replace("\u2502", "|")
+
+
+def _read_rows(text: str) -> list[_Row]:
+    """Split the text into cells, without empty rows and columns. Concatenated lists may have different delimiters."""
+    all_rows = [_split(line_number, line) for line_number, line in enumerate(text.splitlines(), 1)]
+    rows: list[_Row] = []
+    for delimiter in f"{_DELIMITERS} ":
+        rows += _without_empty_columns([row for row in all_rows if row.delimiter == delimiter and any(row.cells)])
+    return sorted(rows, key=lambda row: row.line_number)
+
+
+def _split(line_number: int, line: str) -> _Row:
+    text = line.strip()
+    unquoted = re.sub(r'"[^"]*"', '""', line)
+    # A tab at either end of the line is a delimiter only if there is no other.
+    delimiter = next((each for part in (unquoted.strip(), unquoted) for each in _DELIMITERS if each in part), " ")
+    if delimiter == " ":
+        line = " ".join(line.split())
+    elif text.startswith("|") and text.endswith("|"):  # a table's frame
+        line = text[1:-1]
+    try:
+        [cells] = csv.reader([line], delimiter=delimiter, skipinitialspace=delimiter != " ")
+    except csv.Error as error:
+        raise CommandError(f"line {line_number}, {_quote(text)}: {error}") from None
+    return _Row(line_number, text, delimiter, [re.sub(r"^'(.*)'$", r"\1", cell.strip()) for cell in cells])
+
+
+def _without_empty_columns(rows: Sequence[_Row]) -> Sequence[_Row]:
+    """Keep two columns, if several rows show that all others are empty. `credit,2026,` alone may lack its number."""
+    layouts = [(len(row.cells), *row.filled_columns) for row in rows if len(row.filled_columns) > 1]
+    if len(layouts) < 2 or len(set(layouts)) > 1:
+        return rows
+    width, *columns = layouts[0]
+    return [
+        replace(row, cells=[row.cells[column] for column in columns])
+        if len(row.cells) == width and set(row.filled_columns) <= set(columns)
+        else row
+        for row in rows
+    ]
+
+
+def _is_heading(row: _Row, *, is_at_top: bool, has_delimiters: bool) -> bool:
+    """Return whether a row is a title or a header, and can't be a name with a badly written number."""
+    filled = [cell for cell in row.cells if cell]
+    words = filled[0].split() if len(filled) == 1 else filled
+    if len(words) == 1:
+        return is_at_top and not (keys.NAME_PATTERN.fullmatch(words[0]) or _FAILED_NUMBER.search(words[0]))
+    if any(map(_FAILED_NUMBER.search, words)):
+        # A title may have a date, unless it reads like a line from a list with spaces.
+        is_one_cell = has_delimiters and (row.delimiter == " " or len(filled) == 1)
+        is_like_entry = keys.NAME_PATTERN.fullmatch(words[0]) and _FAILED_NUMBER.search(words[1])
+        return is_at_top and is_one_cell and not is_like_entry
+    return words[-1].lower() not in _NO_NUMBER and (is_at_top or any(map(_HEADER_WORD.search, words[1:])))
+
+
+def _parse_row(row: _Row, *, has_delimiters: bool) -> tuple[str, int | None]:
+    """Return a row's name, and its number or None if it has stored none. Raises CommandError."""
+    name, number, *_ = *row.cells, ""
+    if row.text.count('"') % 2:
+        raise CommandError("a quote is not closed")
+    if has_delimiters and row.delimiter == " " and number:
+        raise CommandError("it lacks the delimiter of the other lines. Add that, or delete the line if it is a title")
+    if len(row.cells) > 2:
+        raise CommandError(f"it has {len(row.cells)} columns, but must have two, such as: orders,1449")
+    if not name and not row.text.startswith('""'):
+        raise CommandError('the name is missing. For the counter without a name, write ""')
+    return parse_name(name), None if number.lower() in _NO_NUMBER else parse_number(number)
+
+
+def _quote(text: str) -> str:
+    return repr(text[:_MAX_QUOTED])

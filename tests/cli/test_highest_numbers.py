@@ -1,0 +1,146 @@
+"""The file of `ha-counter raise` gives either the numbers that were written, or an error."""
+
+import csv
+import io
+import random
+import re
+
+import pytest
+
+from cli.highest_numbers import parse_file
+from ha_counter.errors import CommandError
+
+HIGHEST = {"orders": 8, "invoices-2026": 449}
+
+PSQL = """\
+    series     | max
+---------------+-----
+ orders        |   8
+ invoices-2027 |
+ invoices-2026 | 449
+(3 rows)
+
+"""
+
+MYSQL = """\
++---------------+-------------+
+| series        | max(number) |
++---------------+-------------+
+| credit        |        NULL |
+| orders        |           8 |
+| invoices-2026 |         449 |
++---------------+-------------+
+3 rows in set (0.001 sec)
+"""
+
+LISTS = {
+    "spaces": "orders 8\ninvoices-2026 00449\n",
+    "psql": PSQL,
+    "mysql": MYSQL,
+    "box": MYSQL.replace("|", "│").replace("+", "┼").replace("--", "──"),
+    "tabs": "series\tmax(number)\r\norders\t8\r\ninvoices-2027\tNULL\r\ninvoices-2026\t449\r\n",
+    "copy": "credit\t\\N\norders\t8\ninvoices-2026\t449",
+    "sqlcmd": "series\n------------- ---\norders          8\ninvoices-2026 449\n\n(2 rows affected)\n",
+    "spreadsheet": 'Highest numbers;\r\n;\r\nSeries;Number\r\n"orders";8.0\r\ninvoices-2026;449\r\n;\r\n',
+    "empty columns": "Stand vom 3.1.2027;;;\r;Reihe;Größte;\r;orders;8,00;\r;credit;;\r;invoices-2026;449;\r",
+    "single quotes": "'orders',8\n'invoices-2026',449\n",
+    "two systems": "series,max\norders,8\ninvoices-2026,431\nseries,max\norders,5\ninvoices-2026,449\n",
+    "three formats": f"{PSQL}\ufeffName;Highest\norders;7\n{MYSQL}",
+}
+
+BAD_NUMBERS = [
+    *("1,449", "1.449", "1 449", "1'449", "449.000", "449,000", "44.9", "4.49E+02", "1e3", "INV-449", "-449", "٤٤٩"),
+    *("#REF!", "#N/A", "#WERT!", "Err:502", "#####", "=MAX(B:B)", "NaN", "n/a", "-", "9" * 16, "9" * 5000),
+]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("kind", LISTS)
+def test_exported_list_is_read(kind, encoding):
+    assert parse_file(LISTS[kind].encode(encoding)).by_name == HIGHEST
+
+
+@pytest.mark.parametrize(("mark", "encoding"), [("", "utf-16-le"), ("\ufeff", "utf-16-be"), ("", "cp1252")])
+def test_rare_encoding_is_read(mark, encoding):
+    assert parse_file((mark + LISTS["empty columns"]).encode(encoding)).by_name == HIGHEST
+
+
+@pytest.mark.parametrize("encodings", [("utf-8", "utf-16"), ("utf-16", "utf-8")])
+def test_lists_in_two_encodings_are_refused(encodings):
+    with pytest.raises(CommandError):
+        parse_file(b"".join(map(LISTS["tabs"].encode, encodings)))
+
+
+def test_skipped_lines_are_reported():
+    assert parse_file(PSQL.encode()).skipped == [
+        "line 1, 'series     | max': a title or a header",
+        "line 2, '---------------+-----': a ruler or a row count",
+        "line 4, 'invoices-2027 |': it has no number",
+        "line 6, '(3 rows)': a ruler or a row count",
+    ]
+
+
+@pytest.mark.parametrize("text", ['"" 7', '"",7'])
+def test_empty_quotes_mean_the_unnamed_counter(text):
+    assert parse_file(text.encode()).by_name == {"": 7}
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("orders 8\ninvoices-2026 INV-2026-00449", "line 2, .*the number is 'INV-2026-00449', but must be a whole"),
+        ('invoices-2026,"1,449"\norders,8', "line 1, .*the number is '1,449'"),
+        ("orders|8\nstore 12|", "line 2, .*the name is 'store 12'"),
+        ("INV/2026,449", 'line 1, .*"No gaps" escapes its series'),
+        ("orders,8\ninvoices,2026,", "line 2, .*3 columns"),
+        ("credit,2026,", "line 1, .*3 columns"),
+        ("series,year,max\ncredit,2026,\ndebit,2026,", "line 2, .*3 columns"),
+        ("credit notes 12\norders 8", "line 1, .*3 columns"),
+        ("Invoices 2026\norders,8", "line 1, .*delete the line if it is a title"),
+        ("orders,8\ninvoices,pending", "line 2, .*the number is 'pending'"),
+        ("orders,8\n,457", "line 2, .*the name is missing"),
+        ('orders,"44', "line 1, .*a quote is not closed"),
+        ("orders,8series,max\ncredit,3", "line 1, .*3 columns"),
+        ("series,max\n", "no line has"),
+        ("PK\3\4\24\0", "save it as CSV"),
+    ],
+)
+def test_unclear_file_is_refused(text, message):
+    with pytest.raises(CommandError, match=message):
+        parse_file(text.encode())
+
+
+def random_list(rng):
+    """Return a random file, the numbers that were written, and whether one of them is badly written."""
+    names = ["orders", "invoices-2026", "2026", "INV~2f~2026", "max", "a.b", "total", "NULL", "none"]
+    entries = [(rng.choice(names), rng.randrange(10 ** rng.randint(1, 15))) for _ in range(rng.randint(2, 6))]
+    rows = [[name, rng.choice(["{}", "{:05}", "{}.0"]).format(number)] for name, number in entries]
+    if has_mistake := rng.random() < 0.5:
+        rng.choice(rows)[1] = rng.choice(BAD_NUMBERS)
+    for extra in (["unused", "NULL"], ["unused", ""], ["", ""], ["series", "max(number)"], ["---", "---"]):
+        if rng.random() < 0.3:
+            rows.insert(rng.randint(0, len(rows)), extra)
+    if rng.random() < 0.3:
+        rows.insert(0, ["Highest numbers", ""])
+    delimiter, line_end = rng.choice(",;\t| "), rng.choice(["\n", "\r\n", "\r"])
+    if delimiter in ",;\t":
+        before, after = ([""] * rng.choice([0, 0, 1, 2]) for _ in range(2))
+        rows = [[*before, *row, *after] for row in rows]
+    if rng.random() < 0.5:
+        file, quoting = io.StringIO(), rng.choice([csv.QUOTE_MINIMAL, csv.QUOTE_ALL])
+        csv.writer(file, delimiter=delimiter, lineterminator=line_end, quoting=quoting).writerows(rows)
+        text = file.getvalue()
+    else:
+        text = line_end.join(rng.choice([delimiter, f" {delimiter} "]).join(row) for row in rows)
+    return text.encode(rng.choice(["utf-8", "utf-8-sig", "utf-16"])), dict(sorted(entries)), has_mistake
+
+
+def test_random_list_gives_its_numbers_or_error():
+    rng = random.Random(1)
+    for _ in range(5000):
+        content, written, has_mistake = random_list(rng)
+        try:
+            result = parse_file(content).by_name
+        except CommandError as error:
+            result = re.sub(r"^line \d+, .*", "an error with a line", str(error))
+        assert result == ("an error with a line" if has_mistake else written), content
