@@ -29,6 +29,16 @@ class SQLite:
     def clear(self):
         Path("shop.db").unlink(missing_ok=True)
 
+    @contextmanager
+    def constrained(self, constraint):
+        """Give the table a further constraint during the block. SQLite can only do that by copying the table."""
+        copy = "ALTER TABLE orders RENAME TO old; {}; INSERT INTO orders SELECT * FROM old; DROP TABLE old"
+        with closing(sqlite3.connect("shop.db")) as database:
+            [[definition]] = database.execute("SELECT sql FROM sqlite_master WHERE name = 'orders'")
+            database.executescript(copy.format(f"{definition[:-1]}, CONSTRAINT own_rule {constraint})"))
+            yield
+            database.executescript(copy.format(definition))
+
     def analyze(self):
         with closing(sqlite3.connect("shop.db")) as database:
             database.execute("ANALYZE")
@@ -55,6 +65,12 @@ class Server:
 
     def clear(self):
         self.execute("DROP TABLE IF EXISTS orders")
+
+    @contextmanager
+    def constrained(self, constraint):
+        self.execute(f"ALTER TABLE orders ADD CONSTRAINT own_rule {constraint}")
+        yield
+        self.execute("ALTER TABLE orders DROP CONSTRAINT own_rule")
 
     def is_ready(self):
         with suppress(self.driver.OperationalError):

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import requests
 
-from tests.docs.pages import ROOT
+from tests.docs.pages import ROOT, RUNBOOK, blocks
 from tests.members import databases
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.misbehaving_proxy import FAULTS, misbehaving_proxy
@@ -25,11 +25,12 @@ MAX_WORK = 200
 # The parts of the table's definition that may differ between databases, by their first word.
 PRINTED = {"id": "id INTEGER", "series": "series TEXT", "ON": "ON orders (series, id, number) WHERE number IS NULL"}
 
-# The connection, the placeholder and the exception of a server's driver.
+# The connection, the placeholder and the exceptions of a server's driver.
 DRIVER_CHANGES = {
     'sqlite3.connect("shop.db", timeout=30)': "server.connect()",
     "execute(statement, values)": 'execute(statement.replace("?", "%s"), values)',
     "sqlite3.IntegrityError": "server.driver.IntegrityError",
+    "sqlite3.DatabaseError": "server.driver.DatabaseError",
 }
 
 
@@ -112,6 +113,67 @@ def test_order_with_taken_number_gets_another(shop):
     retry(shop["number_orders"])
 
     assert numbers_of(shop, "coffee") == [2]
+
+
+@pytest.mark.parametrize("constraint", ["UNIQUE (number)", "CHECK (item <> 'coffee' OR number IS NULL)"])
+def test_other_constraint_uses_up_no_numbers(shop, database, replica, caplog, constraint):
+    with database.constrained(constraint):
+        shop["add_order"]("coffee", "invoices-2027")
+        shop["add_order"]("cake", "orders")
+        all_keys = shop["execute"]("SELECT idempotency_key FROM orders ORDER BY id")
+
+        with pytest.raises(database.driver.DatabaseError, match=r"own_rule|orders.number") as refusal:
+            retry(shop["number_orders"], "invoices-2027")
+
+        def is_logged_and_skipped():
+            retry(shop["number_all_series"])  # it only logs a 503
+            return f"'invoices-2027': {refusal.value}" in caplog.text and numbers_of(shop, "cake") == [2]
+
+        wait_until(is_logged_and_skipped, "the other series has its number")
+    retry(shop["number_orders"], "invoices-2027")
+
+    assert numbers_of(shop, "coffee") == [1]
+    assert shop["execute"]("SELECT idempotency_key FROM orders ORDER BY id") == all_keys
+    assert requests.get(f"{replica}/fetch/invoices-2027", timeout=TIMEOUT).json()["value"] == 1
+
+
+@pytest.fixture
+def other_shop(shop, replica):
+    """Run the recipe on a second database. Its order of tea gets the number 2."""
+    names = {}
+    retry(exec, example("No gaps", replica).replace("shop.db", "other.db"), names)
+    return names
+
+
+def test_two_databases_share_series_without_gaps(shop, other_shop, replica):
+    def work(system):
+        for order in range(10):
+            system["add_order"]("tea")
+            proxy.faults += [FAULTS["no response"]] * (order % 3 == 0)
+            retry(system["number_orders"])
+
+    with misbehaving_proxy(replica) as proxy, ThreadPoolExecutor(4) as workers:
+        shop["COUNTER"] = other_shop["COUNTER"] = proxy.url
+        list(workers.map(work, [shop, other_shop] * 2))
+
+    assert sorted(numbers_of(shop, "tea") + numbers_of(other_shop, "tea")) == list(range(1, 43))
+
+
+def test_above_misses_numbers_of_other_database(shop, other_shop, own_cluster):
+    own_cluster.etcdctl("del", "n/orders")
+    shop["add_order"]("coffee")
+    retry(shop["number_orders"])
+
+    assert numbers_of(shop, "coffee") == numbers_of(other_shop, "tea") == [2]
+
+
+def test_runbook_query_lists_the_highest_numbers(shop):
+    query, _ = blocks(RUNBOOK, "Raise the counters")
+    for series in ("orders", "invoices"):
+        shop["add_order"]("coffee", series)
+    retry(shop["number_orders"])
+
+    assert dict(shop["execute"](query)) == {"orders": 2, "invoices": None}
 
 
 def test_one_order_reads_few_rows_of_large_table(shop, database):
