@@ -33,6 +33,7 @@ class CoalescedRead(Generic[_Answer]):
         self._timeout = timeout
         self._max_age = max_age
         self._lock = threading.Lock()
+        self._closing = threading.Event()
         self._executor = ThreadPoolExecutor(1, "read")
         # The cached answer and its expiry time. They are in one tuple so that they can be read without the lock.
         self._latest_answer: tuple[Future[_Answer], float] = Future(), 0.0
@@ -51,6 +52,11 @@ class CoalescedRead(Generic[_Answer]):
             self._queries.update(queries)
             return self._next_answer
 
+    def close(self) -> None:
+        """Stop retrying, and wait for the thread to end, so that the etcd client can be closed."""
+        self._closing.set()
+        self._executor.shutdown()
+
     def _read_for_callers(self, deadline: float) -> _Answer:
         began = time.monotonic()
         with self._lock:
@@ -61,9 +67,8 @@ class CoalescedRead(Generic[_Answer]):
             try:
                 value = self._read(queries)
             except EtcdUnavailableError:
-                if time.monotonic() + RETRY_INTERVAL > deadline:
+                if time.monotonic() + RETRY_INTERVAL > deadline or self._closing.wait(RETRY_INTERVAL):
                     raise
-                time.sleep(RETRY_INTERVAL)
             else:
                 self._latest_answer = answer, began + self._max_age
                 return value

@@ -190,7 +190,7 @@ class Replica:
         return self._pages.submit(*queries)
 
     def close(self) -> None:
-        """Count the waiting increments, release the receipt, and stop. Takes at most _STOP_TIMEOUT seconds."""
+        """Count the waiting increments for at most _STOP_TIMEOUT seconds, release the receipt, and stop."""
         deadline = time.monotonic() + _STOP_TIMEOUT
         self._stopping.set()
         self._inbox.wake()
@@ -198,6 +198,8 @@ class Replica:
         self._stop_now.set()
         for thread in self._threads:
             thread.join(max(deadline - time.monotonic(), 0))
+        for reads in (self._fetches, self._pages, self._key_lookups):
+            reads.close()
         self._peer_server.close()
         self._peer_client.close()
         self.epoch_state.close()

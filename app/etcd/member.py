@@ -4,6 +4,7 @@ import threading
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, NamedTuple, Self
+from weakref import WeakSet
 
 from aetcd import rpc
 
@@ -47,11 +48,15 @@ class MemberClient:
         self._endpoints = endpoints
         self._timeout = timeout
         self._channel_lock = threading.Lock()
+        self._is_closed = False
+        self._watches = WeakSet[Watch]()
         self._connect(0)
 
     def _connect(self, index: int) -> None:
         # gRPC crashes if a stub is created on a closed channel, so create all stubs under the lock that `close` takes.
         with self._channel_lock:
+            if self._is_closed:
+                return
             self._endpoint_index = index % len(self._endpoints)
             self._channel = channel = open_channel(self._endpoints[self._endpoint_index])
             self._kv = rpc.KVStub(channel)
@@ -72,7 +77,11 @@ class MemberClient:
         self.close()
 
     def close(self) -> None:
+        """Close the channel, and end the watches, which may use earlier channels. All later calls fail."""
         with self._channel_lock:
+            self._is_closed = True
+            for watch in self._watches:
+                watch.close()
             self._channel.close()
 
     def status(self) -> Status:
@@ -167,7 +176,10 @@ class MemberClient:
 
     def watch(self, start: int, cluster: int, keys: KeyRange = ALL_KEYS) -> Watch:
         """Return a watch on a key range, starting at revision `start`. `cluster` is the expected etcd cluster ID."""
-        return Watch(self._watch.Watch, start, cluster, keys)
+        with self._channel_lock:
+            watch = Watch(self._watch.Watch, start, cluster, keys)
+            self._watches.add(watch)
+        return watch
 
     def snapshot(self) -> Iterator[bytes]:
         """Yield the member's database in chunks, followed by its SHA-256."""
