@@ -164,6 +164,12 @@ def test_conflicting_settings_are_rejected(changes, problems):
     assert all(line.startswith(problem) for line, problem in zip(reported, problems, strict=True))
 
 
+def test_missing_registry_names_the_alternative():
+    [problem] = problems_of(registry="")
+
+    assert problem.endswith("set imageDelivery to load instead")
+
+
 @pytest.mark.parametrize(
     ("changes", "keys"),
     [

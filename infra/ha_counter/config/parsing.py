@@ -129,5 +129,9 @@ def _problems(key: str, text: str) -> list[str]:
 
 
 def _missing(texts: Mapping[str, str], required: Iterable[str]) -> Iterator[str]:
-    missing = (key for key in dict.fromkeys(required) if texts.get(key) == "")
-    return (f"{key} is not set: it must be {KEYS[key].rule.allowed}" for key in missing)
+    for key in dict.fromkeys(required):
+        if texts.get(key) == "":
+            problem = f"{key} is not set: it must be {KEYS[key].rule.allowed}"
+            if key == "registry" and texts.get("imageDelivery") == "push":
+                problem += ". With kind, k3d or minikube, you can set imageDelivery to load instead"
+            yield problem
