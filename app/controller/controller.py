@@ -12,6 +12,7 @@ import secrets
 import threading
 import time
 from collections.abc import Callable
+from dataclasses import replace
 
 from controller.decide import decide
 from controller.decision import Decision, Rule
@@ -79,6 +80,7 @@ class Controller:
         # Read the reports after the record. An older report may describe a state that the last decision has changed.
         reports = self._waiting_members.reports()
         facts = self._observer.observe(record, reports, self._waiting_members.asking_to_stop())
+        facts = replace(facts, diverged_cluster_id=self._maintenance.revision_check.diverged_cluster_id)
         decision = decide(record, facts, secrets.token_hex(16))
         if decision.record != record or decision.has_effects:
             writer = f"{self._name} {time.time():.3f}"

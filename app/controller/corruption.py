@@ -91,7 +91,7 @@ def _cover_same_writes(hashes: Mapping[int, DataHash], clients: Mapping[int, Mem
     """
     if len({each.revision for each in hashes.values()}) == 1:
         return True
-    return all(clients[member].read_header().revision == each.revision for member, each in hashes.items())
+    return all(clients[member].revision() == each.revision for member, each in hashes.items())
 
 
 def _outvoted(hashes: Mapping[int, DataHash], voter_count: int) -> set[int]:

@@ -129,6 +129,7 @@ class Facts:
     statuses: Mapping[int, Status] = field(default_factory=dict)  # the status of each member that serves clients
     # The bucket's last known state, used while the backup service does not answer.
     last_bucket: BucketFacts = BucketFacts()
+    diverged_cluster_id: int = 0  # the cluster in which this controller has found diverged revisions, if any
 
     @property
     def bucket(self) -> BucketFacts:

@@ -29,7 +29,7 @@ class Maintenance:
     def __init__(self, members: Members, metrics: Metrics) -> None:
         self._members = members
         self._metrics = metrics
-        self._revision_check = RevisionCheck(members)
+        self.revision_check = RevisionCheck(members)
         self._hash_comparison = HashComparison(members)
         self._thread: threading.Thread | None = None
         self._last_free_space_run = 0.0
@@ -52,7 +52,7 @@ class Maintenance:
                 client.disarm("CORRUPT", member_id)
         except EtcdError as error:
             _log.warning("can't set up users or clear alarms on %s, will retry: %s", member_name(leader), error)
-        self._revision_check.run(facts)
+        self.revision_check.run(facts)
         self._hash_comparison.run(facts)
         if quorum.no_space and time.monotonic() - self._last_free_space_run > _FREE_SPACE_INTERVAL:
             self._thread = threading.Thread(

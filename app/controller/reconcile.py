@@ -167,9 +167,13 @@ def _updated_record(record: Record, facts: Facts, quorum: QuorumFacts) -> Record
 
 
 def _divergence(record: Record, facts: Facts, quorum: QuorumFacts) -> Divergence:
-    """Return whether the voters have reported different revisions during the current alarm, and who is the majority."""
+    """Return whether the current alarm concerns diverged revisions, and which members are the majority."""
     revisions = {status.revision for status in facts.voters_under_alarm.values()}
-    has_diverged = len(revisions) > 1 or record.divergence.epoch == quorum.epoch
+    has_diverged = (
+        facts.diverged_cluster_id == quorum.cluster_id
+        or len(revisions) > 1  # etcd or an earlier controller may have raised the alarm
+        or record.divergence.epoch == quorum.epoch
+    )
     if not (quorum.corrupt and has_diverged):
         return Divergence()
     voters = {each.id: each.member for each in quorum.listed_members if each.is_voter and each.member is not None}
@@ -200,9 +204,9 @@ def _problems(record: Record, facts: Facts, quorum: QuorumFacts) -> Iterator[str
         yield _NO_SPACE
     if quorum.corrupt == {0}:
         yield (
-            "the members' data differs (alarm CORRUPT), and there is no majority to identify the corrupt member. "
-            "Bring back any missing members. If no member is missing, or its volume is lost, run "
-            "`ha-counter restore latest`"
+            "the members' data differs (alarm CORRUPT), and no majority has identified the corrupt member yet. "
+            "Bring back any missing members. If this persists although no member is missing, or its volume is lost, "
+            "run `ha-counter restore latest`"
         )
     elif quorum.corrupt:
         yield "a member's data differs from the majority's (alarm CORRUPT), so the controller is replacing that member"

@@ -50,7 +50,7 @@ class RequestProgress:
 
 @dataclass(frozen=True)
 class Divergence:
-    """The finding that an epoch's members have different revisions after the same writes.
+    """The finding that an epoch's members have had different outcomes for the same transactions.
 
     The damaged member may have acknowledged increments that the others lack, and the replicas and the journal may know
     its revisions. So replacing the member is not enough, and the epoch has to end.

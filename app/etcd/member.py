@@ -148,9 +148,9 @@ class MemberClient:
         pairs = self.read(rpc.RangeRequest(key=keys.EPOCH)).kvs
         return keys.epoch_in(pairs[0].value).number if pairs else FIRST_EPOCH
 
-    def read_header(self) -> rpc.ResponseHeader:
-        """Return the member's IDs and revision from a linearizable read, which waits for all committed writes."""
-        return self.read(rpc.RangeRequest(key=keys.EPOCH, count_only=True)).header
+    def revision(self) -> int:
+        """Return the member's revision from a linearizable read, for which it first applies all committed writes."""
+        return int(self.read(rpc.RangeRequest(key=keys.EPOCH, count_only=True)).header.revision)
 
     def begin_first_epoch(self) -> None:
         """Write the key `epoch` of a new cluster, unless the cluster has one already."""

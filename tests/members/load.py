@@ -58,7 +58,8 @@ class History:
     def check(self, before: int, after: int, name: str = "") -> None:
         """Check all values of a counter, whose total went from `before` to `after`: none may be wrong or lost."""
         answers = [answer for answer in [*self.answers, *self.fetches] if answer.counter == name]
-        assert history.examine(answers, before, after) == history.Verdict([], [])
+        verdict = history.examine(answers, before, after)
+        assert verdict == history.Verdict([], []), verdict
 
 
 @dataclass(frozen=True)

@@ -5,12 +5,12 @@ from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import patch
 
-from aetcd.rpc import ResponseHeader
 from greenlet import getcurrent, greenlet
 
 from controller import maintenance
 from controller.observation import MEMBER_TIMEOUT
 from etcd.errors import EtcdUnavailableError
+from etcd.keys import RECEIPT_PREFIX
 from member.messages import SetAside, Wait
 
 # Simulated time per controller pass, chosen so that MEMBER_TIMEOUT expires after five passes.
@@ -77,21 +77,33 @@ class SimulatedClient:
         self.process.hash_count += 1
         return self.member.data_dir.hash(revision)
 
-    def read_header(self):
-        thread = getcurrent()
-        thread.hang()
-        for cluster, leader, data_dirs in self.world.quorums():
+    def revision(self):
+        self.process.hang()
+        leader = self._leader()
+        leader.cluster.replicate(leader, self.member.data_dir)
+        return self.member.data_dir.data_revision
+
+    def read(self, request):
+        """Read the receipts. The member itself keeps lagging, or these frequent reads would leave no lag to test."""
+        assert (request.key, request.serializable) == (RECEIPT_PREFIX, False)
+        getcurrent().hang()
+        revision = self._leader().revision
+        data = replace(self.member.data_dir, revision=revision)
+        getcurrent().has_read_damage |= data.has_diverged
+        return SimpleNamespace(
+            header=SimpleNamespace(cluster_id=data.cluster.id, member_id=data.member_id, revision=data.data_revision),
+            kvs=(revision, data.has_diverged),
+        )
+
+    def _leader(self):
+        for _, leader, data_dirs in self.world.quorums():
             if self.member.can_answer() and self.member.data_dir in data_dirs:
-                caught_up = replace(self.member.data_dir, revision=leader.revision)
-                thread.has_read_damage |= caught_up.data_revision != leader.revision
-                return ResponseHeader(
-                    cluster_id=cluster.id, member_id=caught_up.member_id, revision=caught_up.data_revision
-                )
+                return leader
         raise EtcdUnavailableError("no quorum")
 
     def raise_alarm(self, _, member_id):
         for cluster, _, _ in self.world.quorums():
-            self.world.check_raised_alarm(cluster, member_id, has_read_damage=getcurrent().has_read_damage)
+            self.world.check_raised_alarm(cluster, member_id, getcurrent())
             cluster.alarms.add(member_id)
 
     def disarm(self, _, member_id):
@@ -115,7 +127,7 @@ class ControllerProcess(greenlet):
         # is None until then.
         self.observation, self.is_observation_current = None, False
         self.decision, self.hash_count = None, 0
-        self.background_thread, self.has_read_damage = None, False
+        self.background_thread = None
         kubernetes = SimpleNamespace(
             namespace="",
             read_record=self.read_record,

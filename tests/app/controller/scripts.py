@@ -10,7 +10,7 @@ from tests.app.controller.controller_process import patched_rules
 from tests.app.controller.simulation import EVENTS, ViolationError, World, restore_copies
 
 # Values for `DataDir.corruption`.
-_WRONG_REVISION, _WRONG_VALUE = 1, 2
+_WRONG_REVISION, _WRONG_VALUE, _WRONG_RECEIPTS = 1, 2, -2
 
 
 def run_script(script, rules):
@@ -167,7 +167,7 @@ def lagging_hash(world, controller, _):
     """A healthy member lags, and still reports an earlier alarm. It is not taken for a damaged one."""
     cluster = _raise_alarm_among_five(world)
     world.members[1].data_dir.revision -= 1
-    _run_until(controller, lambda: controller.hash_count == len(cluster.voters()))
+    _run_until(controller, lambda: cluster.alarms != {0})
     _settle(world, controller)
 
 
@@ -232,14 +232,17 @@ def skipped_by_etcd(world, controller, _):
     _settle_in_new_count_epoch(world, controller)
 
 
-def diverged_member_stops_answering(world, controller, _):
-    """The alarm has just named the diverged member, whose status is missing from then on. The epoch ends anyway."""
+def controller_dies_after_its_alarm(world, controller, successor):
+    """The controller has not recorded its finding. Its successor ends the epoch anyway."""
     _diverge(world, controller, _WRONG_REVISION)
+    _settle_in_new_count_epoch(world, successor)
+
+
+def revisions_meet_again(world, controller, successor):
+    """The members have diverged, but are at the same revision. The controller dies when it has named the member."""
+    _diverge(world, controller, _WRONG_RECEIPTS)
     _run_until(controller, lambda: world.clusters[0].alarms != {0})
-    world.members[0].is_reachable = False
-    _run_for_a_while(world, controller)
-    world.members[0].is_reachable = True
-    _settle_in_new_count_epoch(world, controller)
+    _settle_in_new_count_epoch(world, successor)
 
 
 def all_members_differ(world, controller, _):

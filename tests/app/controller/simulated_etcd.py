@@ -32,6 +32,11 @@ class DataDir:
         """Return the revision that etcd reports. Each odd corruption has made a transaction fail on this member."""
         return self.revision - self.corruption % 2
 
+    @property
+    def has_diverged(self):
+        """Return whether other transactions have succeeded here. With a negative corruption, they are equally many."""
+        return self.data_revision != self.revision or self.corruption < 0
+
     def hash(self, revision=0):
         """Return the hash of the current data, or up to the last compaction. Compactions stand for their revisions."""
         if revision and revision == self.hashed_compaction:

@@ -449,9 +449,9 @@ class World:
             case Remove(member_id) if self.corrupt_member not in (None, listed_by_id[member_id].member):
                 raise ViolationError("a member with correct data is replaced, and not the one with wrong data")
 
-    def check_raised_alarm(self, cluster, member_id, *, has_read_damage):
+    def check_raised_alarm(self, cluster, member_id, thread):
         """Check that the controller raises an alarm only because of wrong data, and only for the member with them."""
-        if not member_id and not has_read_damage:
+        if not member_id and not thread.has_read_damage:
             raise ViolationError("an alarm is raised although no revision has diverged")
         accused = cluster.voters().get(member_id)
         if accused is not None and self.corrupt_member not in (None, accused):

@@ -29,6 +29,9 @@ class FakeMember:
     def status(self):
         return Status(self.id, 7, 100, 9, sizes=Sizes(self.file, self.in_use, QUOTA))
 
+    def read(self, _request):
+        raise EtcdUnavailableError("no leader")
+
     def compact(self, revision):
         assert revision == self.status().revision
         raise CompactedError  # another member has compacted already
@@ -144,26 +147,27 @@ def test_slow_hash_blocks_nothing_and_runs_once():
 class FrozenMember(FakeMember):
     """A fake member that stays at a revision. `header` replaces fields of its reads, which wait for `may_answer`."""
 
-    def __init__(self, id_, revision, **header):
+    def __init__(self, id_, revision, receipt=b"orders=1", **header):
         super().__init__(id_, 300)
+        self.receipt = receipt
         self.revision, self.header, self.raised, self.reads = revision, header, [], 0
         self.may_answer = threading.Event()
 
     def status(self):
         return replace(super().status(), revision=self.revision)
 
-    def read_header(self):
+    def read(self, _request):
         assert self.may_answer.wait(TIMEOUT)
         self.reads += 1
-        return rpc.ResponseHeader(**{"cluster_id": 7, "member_id": self.id, "revision": self.revision} | self.header)
+        header = {"cluster_id": 7, "member_id": self.id, "revision": self.revision} | self.header
+        return rpc.RangeResponse(header=header, kvs=[{"key": b"w/a", "value": self.receipt}])
 
     def raise_alarm(self, alarm, member_id):
         self.raised.append((alarm, member_id))
 
 
 class FailingMember(FrozenMember):
-    def read_header(self):
-        raise EtcdUnavailableError("no leader")
+    read = FakeMember.read
 
 
 @pytest.mark.parametrize(
@@ -175,7 +179,7 @@ class FailingMember(FrozenMember):
         pytest.param(FrozenMember(101, 8, member_id=109), 2, [], id="replaced"),
         pytest.param(FrozenMember(101, 8, cluster_id=8), 2, [], id="restored"),
         pytest.param(FrozenMember(102, 8), 0, [], id="learner"),
-        pytest.param(FrozenMember(101, 9), 0, [], id="idle"),
+        pytest.param(FrozenMember(101, 9, b"orders=2"), 2, [("CORRUPT", 0)], id="another receipt"),
     ],
 )
 def test_only_diverged_voter_raises_an_alarm(other, reads, raised):
@@ -188,6 +192,18 @@ def test_only_diverged_voter_raises_an_alarm(other, reads, raised):
         maintenance.run(Facts({}, KubernetesFacts(3, 3), quorum, statuses=statuses))
     for member in members:
         member.may_answer.set()
-    if thread := maintenance._revision_check._thread:
+    if thread := maintenance.revision_check._thread:
         thread.join(TIMEOUT)
     assert (members[0].reads, members[0].raised) == (reads, raised)
+
+
+def test_idle_members_are_compared_only_once():
+    members = FrozenMember(100, 9), FrozenMember(101, 9)
+    maintenance = Maintenance(SimpleNamespace(has_tls=False, client_of=members.__getitem__), Metrics())
+    statuses = {number: member.status() for number, member in enumerate(members)}
+    for member in members:
+        member.may_answer.set()
+    for _ in range(3):
+        maintenance.run(Facts({}, KubernetesFacts(3, 3), QUORUM, statuses=statuses))
+        maintenance.revision_check._thread.join(TIMEOUT)
+    assert (members[0].reads, members[0].raised) == (2, [])

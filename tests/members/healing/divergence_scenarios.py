@@ -7,14 +7,15 @@ from contextlib import closing, contextmanager
 from itertools import cycle
 from unittest.mock import patch
 
-from aetcd.rpc import TxnRequest
+from aetcd.rpc import RangeRequest, TxnRequest
 
 from chaos.damage import change_mod_revision
 from controller.record import RequestKind
 from controller.revision_check import RevisionCheck
 from counter.protocol.queries import total_query
+from etcd.keys import total_key
 from etcd.member import MemberClient
-from etcd.operations import put
+from etcd.operations import put, unchanged
 from member.data_dir import database_in
 from service.web import call
 from tests.members.cluster import TIMEOUT, wait_until
@@ -32,8 +33,6 @@ from tests.members.healing.steps import (
     wait_until_restored,
 )
 from tests.members.load import Load, increment, retry, running_replicas, total_of
-
-_COUNTERS = ("", "orders")
 
 # Seconds between two increments of each of six clients.
 _INTERVAL = 0.5
@@ -59,8 +58,20 @@ def follower_falls_behind(deployment, rng):
 def leader_falls_behind(deployment, rng):
     """An increment fails on the leader alone, so the replicas don't learn that the others have counted it."""
     damaged, healthy, _ = _use_deployed_check(deployment)
-    with _damaged(deployment, damaged, runs_ahead=False):
+    with _damaged(deployment, damaged, runs_ahead=False, counters=[""]):  # others could let the leader catch up
         wait_until(lambda: _revision_of(healthy) > _revision_of(damaged), "the leader is behind")
+        _repair(deployment)
+
+
+def leader_draws_level(deployment, rng):
+    """As above, but other transactions then succeed on the leader alone, until all members have the same revision."""
+    damaged, healthy, _ = _use_deployed_check(deployment)
+    with _damaged(deployment, damaged, runs_ahead=False, counters=[""]) as running:
+        wait_until(lambda: not any(each.replica.can_count for each in running), "all replicas are stuck")
+        with MemberClient(ENDPOINTS[damaged]) as etcd:
+            [total] = etcd.read(RangeRequest(key=total_key(""))).kvs
+            while _revision_of(damaged) < _revision_of(healthy):
+                etcd.transact(TxnRequest(compare=[unchanged(total.key, total.mod_revision)], success=[put(b"a", b"")]))
         _repair(deployment)
 
 
@@ -94,7 +105,7 @@ def _use_deployed_check(deployment):
 
 
 @contextmanager
-def _damaged(deployment, member, *, runs_ahead):
+def _damaged(deployment, member, *, runs_ahead, counters=("", "orders")):
     """Stop the controller, damage a member, and yield replicas whose clients count. Then check what they received."""
     crashes, epoch = [], epoch_of(deployment)
     with (
@@ -106,7 +117,7 @@ def _damaged(deployment, member, *, runs_ahead):
         _call_leader(running)
         deployment.stop_controller()
         answers = _flip_bit(deployment, member, [each.replica for each in running], upwards=runs_ahead)
-        with closing(Load(running, clients=2, keyed_clients=1, interval=_INTERVAL, counters=_COUNTERS)) as load:
+        with closing(Load(running, clients=2, keyed_clients=1, interval=_INTERVAL, counters=counters)) as load:
             yield running
             started_at = time.monotonic()
             wait_until(lambda: epoch_of(deployment) > epoch, "another epoch begins")
@@ -124,7 +135,9 @@ def _damaged(deployment, member, *, runs_ahead):
     assert len({answer.count_epoch for answer in counted}) == 2
     assert_equal_data()
     backed_up = _backed_up_totals(deployment)
-    for name in _COUNTERS:
+    # Before the repair, a read may include an increment that only some members have counted, and the next one lack it.
+    load.history.fetches = [each for each in load.history.fetches if each.count_epoch != answers[0].count_epoch]
+    for name in counters:
         assert backed_up[name] == total_of(ENDPOINTS, name)
         load.history.check(0, backed_up[name], name)
 
@@ -229,12 +242,13 @@ def _call_leader(running):
 
 def _revision_of(member):
     with MemberClient(ENDPOINTS[member]) as etcd:
-        return retry(etcd.read_header).revision
+        return retry(etcd.revision)
 
 
 DIVERGENCE_SCENARIOS = (
     follower_falls_behind,
     leader_falls_behind,
+    leader_draws_level,
     leader_runs_ahead,
     leader_runs_ahead_and_is_lost,
     healthy_members_lag,
