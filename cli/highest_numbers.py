@@ -23,7 +23,7 @@ _NO_NUMBER = ("", "null", r"\n")  # in lowercase; PostgreSQL and MySQL export NU
 # Matches a cell that was meant to be a number, so that its line is no header. Spreadsheets' errors begin with #.
 _FAILED_NUMBER = re.compile(r"\d|^[#=]|^(n/?a|nan|-?inf(inity)?|none|error|unknown|true|false|\W+)$", re.IGNORECASE)
 
-# Below the first number, a line is a header only if it has such a word, or repeats an earlier header.
+# Once the table has begun, a line is a header only if it has such a column, or repeats an earlier header.
 _HEADER_WORD = re.compile(r"max|highest|number|total|value", re.IGNORECASE)
 
 _RULER_OR_ROW_COUNT = re.compile(r'[-=+|:,;"\s\u2500-\u257f]+|\(\d+ [^\d()]+\)|\d+ rows? (in set|selected)\b.*')
@@ -48,6 +48,10 @@ class _Row:
     @property
     def filled_columns(self) -> list[int]:
         return [column for column, cell in enumerate(self.cells) if cell]
+
+    @property
+    def has_header_word(self) -> bool:
+        return any(_HEADER_WORD.match(self.cells[column]) for column in self.filled_columns[1:])
 
 
 def parse_name(text: str) -> str:
@@ -76,13 +80,14 @@ def parse_file(content: bytes) -> HighestNumbers:
     """Return the largest number of each name. Raises CommandError, which names the first line that is wrong."""
     rows = _read_rows(_decode(content))
     has_delimiters = any(row.delimiter != " " and _NUMBER.fullmatch(row.cells[-1]) for row in rows)
-    highest, headings = HighestNumbers(), set[str]()
+    highest, headings, is_at_top = HighestNumbers(), set[str](), True
     for row in rows:
         line = f"line {row.line_number}, {_quote(row.text)}"
         if _RULER_OR_ROW_COUNT.fullmatch(row.text):
             highest.skipped.append(f"{line}: a ruler or a row count")
-        elif row.text in headings or _is_heading(row, is_at_top=not highest.by_name, has_delimiters=has_delimiters):
+        elif row.text in headings or _is_heading(row, is_at_top=is_at_top, has_delimiters=has_delimiters):
             headings.add(row.text)
+            is_at_top &= row.delimiter == " " or not row.has_header_word  # a title has several words, too
             highest.skipped.append(f"{line}: a title or a header")
         else:
             try:
@@ -93,6 +98,7 @@ def parse_file(content: bytes) -> HighestNumbers:
                 highest.skipped.append(f"{line}: it has no number")
             else:
                 highest.by_name[name] = max(number, highest.by_name.get(name, 0))
+                is_at_top = False
     if not highest.by_name:
         raise CommandError("no line has a counter's name and its highest number, such as: orders,449")
     return highest
@@ -158,7 +164,7 @@ def _is_heading(row: _Row, *, is_at_top: bool, has_delimiters: bool) -> bool:
         is_one_cell = has_delimiters and (row.delimiter == " " or len(filled) == 1)
         is_like_entry = keys.NAME_PATTERN.fullmatch(words[0]) and _FAILED_NUMBER.search(words[1])
         return is_at_top and is_one_cell and not is_like_entry
-    return words[-1].lower() not in _NO_NUMBER and (is_at_top or any(map(_HEADER_WORD.search, words[1:])))
+    return words[-1].lower() not in _NO_NUMBER and (is_at_top or row.has_header_word)
 
 
 def _parse_row(row: _Row, *, has_delimiters: bool) -> tuple[str, int | None]:

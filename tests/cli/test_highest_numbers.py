@@ -98,6 +98,7 @@ def test_empty_quotes_mean_the_unnamed_counter(text):
         ("credit notes 12\norders 8", "line 1, .*3 columns"),
         ("Invoices 2026\norders,8", "line 1, .*delete the line if it is a title"),
         ("orders,8\ninvoices,pending", "line 2, .*the number is 'pending'"),
+        ("series,max\norders,no value\ncredit,3", "line 2, .*the number is 'no value'"),
         ("orders,8\n,457", "line 2, .*the name is missing"),
         ('orders,"44', "line 1, .*a quote is not closed"),
         ("orders,8series,max\ncredit,3", "line 1, .*3 columns"),

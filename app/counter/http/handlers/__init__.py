@@ -1,1 +1,1 @@
-"""The Falcon resources, one module per route. Each checks the client's permissions and builds the response."""
+"""The Falcon resources, one module per route. Those of the client port check the client's permissions."""
