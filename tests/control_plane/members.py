@@ -6,6 +6,9 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
+from types import SimpleNamespace
+
+from aetcd.rpc import RangeResponse
 
 from controller.controller import Controller
 from controller.decision import Add, MembershipChange, Promote, Remove
@@ -108,8 +111,11 @@ class Members:
                 return False
         return True
 
-    def client_of(self, _member: int) -> None:
-        """Return no client, because the controller needs one only for TLS and alarms."""
+    def client_of(self, member: int) -> SimpleNamespace:
+        """Return a client that can only read, for the comparison of revisions. The members never differ."""
+        member_id = listed.id if (listed := self.listed.get(member)) else 0
+        response = RangeResponse(header={"cluster_id": _CLUSTER, "member_id": member_id, "revision": 1})
+        return SimpleNamespace(read=lambda _request: response)
 
     def serving(self) -> dict[str, int]:
         """Return the numbers of the serving members by pod UID. Running voters serve if they form a quorum."""
