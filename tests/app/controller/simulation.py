@@ -567,7 +567,7 @@ class World:
         if any(data_dir.epoch >= epoch for data_dir in data_dirs):
             raise ViolationError("an epoch begins although there are data of this epoch or a newer one")
         if source and source.epoch in self.diverged_epochs:
-            if self.corrupt_member is not None and source.corruption:
+            if source.corruption and (source.member_id, self.corrupt_member) in source.cluster.voters().items():
                 raise ViolationError("an epoch begins with the data of the member that has diverged")
         elif self.backup and (self.backup.epoch, self.backup.revision) > (source.epoch, source.revision):
             raise ViolationError("an epoch begins with older data than backup has")
