@@ -16,6 +16,9 @@ from ha_counter.errors import CommandError
 # The comma comes last, because it may be part of a number in lines with another delimiter.
 _DELIMITERS = "\t|;,"
 
+# Matches the number in `orders 1,449`. If all commas of a file are in such numbers, they are no delimiters.
+_THOUSANDS = re.compile(r"(?<=\S) +[0-9]{1,3}(,[0-9]{3})+\b")
+
 # Three zeros after a point or a comma may be thousands.
 _NUMBER = re.compile(r"0*([0-9]{1,16})(?:[.,]00?)?")
 _NO_NUMBER = ("", "null", r"\n")  # in lowercase; PostgreSQL and MySQL export NULL as \N
@@ -42,7 +45,7 @@ class HighestNumbers:
 class _Row:
     line_number: int
     text: str
-    delimiter: str  # " " if the line has none of _DELIMITERS
+    delimiter: str  # " " if the line has no other delimiter
     cells: list[str]
 
     @property
@@ -116,18 +119,19 @@ def _decode(content: bytes) -> str:
 
 def _read_rows(text: str) -> list[_Row]:
     """Split the text into cells, without empty rows and columns. Concatenated lists may have different delimiters."""
-    all_rows = [_split(line_number, line) for line_number, line in enumerate(text.splitlines(), 1)]
+    delimiters = _DELIMITERS if "," in _THOUSANDS.sub("", text) else _DELIMITERS.removesuffix(",")
+    all_rows = [_split(line_number, line, delimiters) for line_number, line in enumerate(text.splitlines(), 1)]
     rows: list[_Row] = []
-    for delimiter in f"{_DELIMITERS} ":
+    for delimiter in f"{delimiters} ":
         rows += _without_empty_columns([row for row in all_rows if row.delimiter == delimiter and any(row.cells)])
     return sorted(rows, key=lambda row: row.line_number)
 
 
-def _split(line_number: int, line: str) -> _Row:
+def _split(line_number: int, line: str, delimiters: str) -> _Row:
     text = line.strip()
     unquoted = re.sub(r'"[^"]*"', '""', line)
     # A tab at either end of the line is a delimiter only if there is no other.
-    delimiter = next((each for part in (unquoted.strip(), unquoted) for each in _DELIMITERS if each in part), " ")
+    delimiter = next((each for part in (unquoted.strip(), unquoted) for each in delimiters if each in part), " ")
     if delimiter == " ":
         line = " ".join(line.split())
     elif text.startswith("|") and text.endswith("|"):  # a table's frame

@@ -90,6 +90,8 @@ def test_empty_quotes_mean_the_unnamed_counter(text):
     [
         ("orders 8\ninvoices-2026 INV-2026-00449", "line 2, .*the number is 'INV-2026-00449', but must be a whole"),
         ('invoices-2026,"1,449"\norders,8', "line 1, .*the number is '1,449'"),
+        ("orders 8\ninvoices-2026 1,449", "line 2, .*the number is '1,449'"),
+        ("orders,8\nstore 12,449", "line 2, .*the name is 'store 12'"),
         ("orders|8\nstore 12|", "line 2, .*the name is 'store 12'"),
         ("INV/2026,449", 'line 1, .*"No gaps" escapes its series'),
         ("orders,8\ninvoices,2026,", "line 2, .*3 columns"),
