@@ -80,6 +80,25 @@ def old_copy_after_corruption(world, controller, _):
     assert world.members[1].data_dir.member_id != member_id
 
 
+def old_copies_elect_a_leader(world, controller, _):
+    """Members start on copies while no controller answers. The next epoch still begins with the newest copy.
+
+    That copy loses the election, because it no longer lists two of the old members.
+    """
+    copies = {member: member.copy_volume() for member in world.members}
+    for number in (0, 4):
+        world.members[number].lose_volume()
+        _settle(world, controller)
+    copies[world.members[1]] = world.members[1].copy_volume()
+    restore_copies(world, copies)
+    for number in (0, 1, 3, 4):
+        world.members[number].start_etcd()
+    [(_, leader, _)] = world.quorums()
+    assert leader.revision < world.members[1].data_dir.revision
+    world.advance()
+    _settle(world, controller)
+
+
 def _miss_check(world, controller, corruption=_WRONG_VALUE, *, is_deleted=False):
     """Damage the leader of three members, and have a follower miss etcd's check. Return the cluster and both members.
 

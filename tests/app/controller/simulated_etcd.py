@@ -79,6 +79,8 @@ class Cluster:
         """Bring a member up to date with the leader. A member without data gets a Raft snapshot."""
         if self.leader != leader.member_id:
             self.leader, self.match_revisions = leader.member_id, {}
+        if data_dir.revision > leader.revision:
+            return  # the leader runs on an old copy, but a member never undoes what it has committed
         if not data_dir.revision:
             data_dir.corruption, data_dir.last_compaction = leader.corruption, leader.last_compaction
         data_dir.revision = self.match_revisions[data_dir.member_id] = leader.revision

@@ -4,7 +4,7 @@ import pytest
 
 from tests.app.controller.explore import explore
 from tests.app.controller.mutations import FOUND_AT_RANDOM, SCRIPTS, find_violation, rules_without
-from tests.app.controller.scripts import old_copy_after_corruption, run_script
+from tests.app.controller.scripts import old_copies_elect_a_leader, old_copy_after_corruption, run_script
 from tests.app.controller.simulation import Rules, ViolationError
 
 
@@ -31,3 +31,7 @@ def test_rare_event_sequence_needs_its_rule(rule):
 
 def test_restored_volume_is_replaced_after_corrupt_member():
     run_script(old_copy_after_corruption, Rules())
+
+
+def test_newest_copy_outlasts_a_leader_with_an_older_one():
+    run_script(old_copies_elect_a_leader, Rules())
