@@ -125,7 +125,7 @@ def counting(system, title, *, may_fail=False):
     assert may_fail or not failures, failures
 
 
-PREVIOUS_RELEASE = "6ddb9d8d"  # 1.7.2
+PREVIOUS_RELEASE = "e3ccf8f0"  # 1.8.0
 
 
 CONNECT = """
