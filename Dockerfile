@@ -6,7 +6,7 @@
 # The base images are defined only here. The local cluster reads this file and builds substitutes with the same names.
 # Python's minor version matches the Debian release. etcd's minor version matches tools/etcd/go.mod (`make upgrade`).
 ARG PYTHON_IMAGE=python:3.13-slim-trixie
-ARG ETCD_IMAGE=gcr.io/etcd-development/etcd:v3.7.3
+ARG ETCD_IMAGE=gcr.io/etcd-development/etcd:v3.7.5
 
 # The release version, as in pyproject.toml. Each image uses it in its last step, so that a version bump rebuilds no
 # layers.

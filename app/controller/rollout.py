@@ -75,9 +75,9 @@ def _works(member: int, facts: Facts, starting: Collection[int]) -> bool:
 def _is_spare(member: int, serving: frozenset[int], facts: Facts) -> bool:
     """Return whether the other `serving` members are a quorum without `member`.
 
-    Only ready members can stand in for a ready one. After a partition, a member can look healthy for half a minute
-    before it can acknowledge a write. Any serving member can stand in for an unready one, so that an update still
-    repairs a deployment whose readiness probes fail.
+    Only ready members can stand in for a ready one. After a partition, a member can look healthy before it can
+    acknowledge a write. Any serving member can stand in for an unready one, so that an update still repairs a
+    deployment whose readiness probes fail.
     """
     ready = facts.kubernetes.rollout.ready
     others = (serving & ready if member in ready else serving) - {member}

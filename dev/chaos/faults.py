@@ -135,7 +135,7 @@ def _node_of(system: System, pod: Pod) -> Node:
 
 
 def _cut_off(system: System, nodes: Sequence[Node], seconds: float) -> None:
-    """Disconnect nodes from the network for a while, and wait until Kubernetes and etcd hear from them again."""
+    """Disconnect nodes from the network for a while, and wait until Kubernetes hears from them again."""
 
     def last_renewals() -> set[tuple[str, str]]:
         """Return when each node's kubelet last renewed its lease. It does so every ten seconds."""
@@ -149,23 +149,6 @@ def _cut_off(system: System, nodes: Sequence[Node], seconds: float) -> None:
         time.sleep(seconds)
         renewals_while_cut = last_renewals()
     wait_for("all nodes renew their leases again", lambda: renewals_while_cut.isdisjoint(last_renewals()))
-    wait_for("all peer connections work again", lambda: not _has_stalled_peers(system))
-
-
-def _has_stalled_peers(system: System) -> bool:
-    """Return whether TCP is waiting to retransmit data from one member to another.
-
-    etcd neither replaces nor reports such a connection. If it is between the two followers, they can't elect a leader,
-    so the partition is not over yet. etcd 3.7 keeps the connection, because its read timeout has no effect:
-    `NewTimeoutTransport` sets `Dial`, which Go ignores in favor of `DialContext`.
-    """
-    members = system.pods("etcd")
-    to_members = " or ".join(f"dst {pod['status']['podIP']}" for pod in members)
-    list_connections = ("ss", "--tcp", "--info", "state", "established", to_members)
-    return any(
-        "backoff:" in run(["nsenter", f"--target={processes.of_pod(system, pod)[0]}", "--net", *list_connections])
-        for pod in members
-    )
 
 
 def lose_volumes(system: System, members: list[Pod], others: Sequence[Pod] = ()) -> None:

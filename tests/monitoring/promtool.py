@@ -18,6 +18,7 @@ _PACKAGES = {
     "curl": "curl",
     "envsubst": "gettext-base",
     "ip": "iproute2",
+    "iptables": "iptables",
     "uuidgen": "uuid-runtime",
     "/usr/sbin/lighttpd": "lighttpd",
     "/usr/lib/lighttpd/mod_openssl.so": "lighttpd-mod-openssl",

@@ -30,6 +30,7 @@ from tests.members.healing.dashboard_scenario import dashboard
 from tests.members.healing.deployment import PROGRAMS, VOLUME_SIZE, Deployment, isolate
 from tests.members.healing.divergence_scenarios import DIVERGENCE_SCENARIOS
 from tests.members.healing.join_scenarios import join_under_load, joins
+from tests.members.healing.partition_scenario import leader_hangs_after_partition
 from tests.members.healing.space_scenarios import SPACE_SCENARIOS
 from tests.members.healing.steps import (
     ENDPOINTS,
@@ -480,6 +481,7 @@ SCENARIOS = {
         changed_size,
         lost_node,
         late_member,
+        leader_hangs_after_partition,
         damaged_data,
         full_volumes,
         full_database,

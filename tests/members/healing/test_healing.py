@@ -25,6 +25,7 @@ _ALWAYS = (
     "joins",
     "lost_deployment",
     "restored_volumes",
+    "leader_hangs_after_partition",
     "changed_total",
     "restart_before_check",
     "restart_after_deleted_damage",
@@ -48,8 +49,8 @@ _ALWAYS = (
 )
 @pytest.mark.slow
 def test_deployment_heals_by_itself(scenario, programs, request):
-    if os.geteuid() != 0 or shutil.which("ip") is None:
-        pytest.skip("run `make slow` as root, with iproute2 installed")
+    if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "iptables"))):
+        pytest.skip("run `make slow` as root, with iproute2 and iptables installed")
     if scenario in ("taken_bucket", "dashboard") and shutil.which("promtool") is None:
         pytest.skip("install promtool, or run `make promtool` as root")
     etcd_programs.build(PREVIOUS_ETCD_MODULE)  # the isolated process below has no network to download it
