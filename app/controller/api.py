@@ -7,8 +7,6 @@ from member import messages
 from member.messages import MessageError
 from service.falcon_app import new_app
 
-_MAX_BYTES = 64 * 1024
-
 
 def create_app(waiting_members: WaitingMembers) -> falcon.App[falcon.Request, falcon.Response]:
     return new_app(
@@ -28,7 +26,7 @@ class MemberResource:
     def on_post(self, request: falcon.Request, response: falcon.Response, number: int) -> None:
         del number  # the report also contains the member's number
         try:
-            report = messages.parse_report(request.bounded_stream.read(_MAX_BYTES))
+            report = messages.parse_report(request.bounded_stream.read())
         except MessageError as error:
             raise falcon.HTTPBadRequest(description=str(error)) from None
         order = self._waiting_members.wait_for_order(report)

@@ -44,7 +44,14 @@ def new_app(
     app.add_error_handler(falcon.HTTPRouteNotFound, handle_unknown_path)
     app.add_error_handler(falcon.HTTPMethodNotAllowed, _handle_wrong_method)
     app.add_error_handler(Exception, _handle_unexpected_error)
+    app.set_error_serializer(_serialize_as_json)
     return app
+
+
+def _serialize_as_json(_request: falcon.Request, response: falcon.Response, error: falcon.HTTPError) -> None:
+    """Ignore the Accept header. Falcon parses it in quadratic time, which can take 0.2 seconds for 16 KiB."""
+    response.content_type = falcon.MEDIA_JSON
+    response.data = error.to_json()
 
 
 def _handle_wrong_method(

@@ -1,4 +1,4 @@
-"""The waitress server for low-traffic ports. The client port shares its parser and its base class."""
+"""The waitress server for low-traffic ports. The client port shares its limits and its base classes."""
 
 import errno
 import logging
@@ -9,8 +9,9 @@ from collections import Counter
 from typing import Any
 
 from waitress.channel import HTTPChannel
-from waitress.parser import HTTPRequestParser, ParsingError
+from waitress.parser import HTTPRequestParser
 from waitress.server import TcpWSGIServer
+from waitress.utilities import Error
 
 from service.sockets import ACCEPT_PAUSE, listen
 
@@ -18,27 +19,42 @@ _log = logging.getLogger(__name__)
 
 MAX_CONNECTIONS = 50
 
+# Requests of these sizes are refused, in bytes. waitress keeps smaller bodies in memory, and not in a temporary file.
+_LIMITS = {"max_request_header_size": 16 * 1024, "max_request_body_size": 64 * 1024}
+
+INVALID_START_LINE = "Start line is invalid"  # in waitress's words
+
+# Advice for the errors of common mistakes, by the error's first words.
+_ADVICE = {
+    ("Bare CR or LF",): "A value, such as a token, may end with a newline: remove that",
+    (INVALID_START_LINE, "Malformed HTTP method", "Bad URI"): (
+        "Send a method in capitals, a path in ASCII without #, and HTTP/1.1, with a space between them"
+    ),
+}
+
 
 class RedactingParser(HTTPRequestParser):  # type: ignore[misc]
     """A waitress parser whose errors quote no headers, because headers may contain tokens and clients log errors."""
 
-    def parse_header(self, header_plus: bytes) -> None:
-        """Parse the start line and the headers. waitress calls this. Raises ParsingError."""
-        try:
-            super().parse_header(header_plus)
-        except ParsingError as error:
-            reason = str(error).partition(' "')[0]
-            advice = ". A value, such as a token, may end with a newline: remove that" if "LF" in reason else ""
-            raise ParsingError(reason + advice) from None
+    error: Error | None
+
+    def received(self, data: bytes) -> int:
+        """Parse more of the request, including a chunked body's trailer. Returns how many bytes belong to it."""
+        consumed: int = super().received(data)
+        if self.error:
+            reason = self.error.body.partition(' "')[0]
+            advice = [text for beginnings, text in _ADVICE.items() if reason.startswith(beginnings)]
+            self.error.body = ". ".join([reason, *advice])
+        return consumed
 
 
 class ListeningServer(TcpWSGIServer):  # type: ignore[misc]
     """A waitress server on a socket that is already listening."""
 
     def __init__(self, app: object, listener: socket.socket, **options: Any) -> None:  # noqa: ANN401
-        """`options` are passed to waitress."""
+        """`options` are passed to waitress, and may raise the limits for a request's size."""
         sockinfo = (listener.family, listener.type, listener.proto, listener.getsockname())
-        super().__init__(app, _sock=listener, bind_socket=False, sockinfo=sockinfo, **options)
+        super().__init__(app, _sock=listener, bind_socket=False, sockinfo=sockinfo, **_LIMITS | options)
         self._paused_until = -math.inf
 
     def accept(self) -> object:
@@ -56,8 +72,14 @@ class ListeningServer(TcpWSGIServer):  # type: ignore[misc]
         return time.monotonic() < self._paused_until
 
 
+class _SingleRequestParser(RedactingParser):
+    # Otherwise, a client could send hundreds of requests at once, and read no response. waitress would write the
+    # responses to a temporary file, and finally let a thread wait for that client.
+    connection_close = True
+
+
 class _Channel(HTTPChannel):  # type: ignore[misc]
-    parser_class = RedactingParser
+    parser_class = _SingleRequestParser
 
     def handle_expt(self) -> None:
         """Disconnect a client that sends urgent data. waitress never reads them, so its loop would spin."""

@@ -32,7 +32,7 @@ def _run(arguments: argparse.Namespace) -> None:
     for name, source in {**images, "repository": "dir:."}.items():
         file = arguments.dir.absolute() / f"{name}.cdx.json"
         exclusions = ["--exclude=**/.venv/**", "--exclude=**/.git/**"]  # in the checkout, but not tracked by git
-        command = [syft, "scan", source, "--quiet", f"--output=cyclonedx-json={file}", *exclusions]
+        command = [str(syft), "scan", source, "--quiet", f"--output=cyclonedx-json={file}", *exclusions]
         run(command, env=environment, cwd=PROJECT_FOLDER)
         print(f"{file}: {source}", flush=True)
 

@@ -85,6 +85,12 @@ def test_counters_continue_with_exactly_the_next_number(start, capfd):
     assert "raised the counter 'orders' to 8" in capfd.readouterr().out
 
 
+def test_batch_of_longest_names_fits_the_port(operator):
+    highest = {f"{number:0100}": 9 * 10**15 for number in range(150)}
+
+    assert (operator.raise_all(highest)[0], operator.totals()) == (0, highest)
+
+
 def test_long_prompt_begins_with_mistyped_name(operator, tmp_path):
     operator.raise_all(totals := {"invoices": 400, "orders": 5})
     (tmp_path / "list").write_text("".join(f"A-{n} 1\n" for n in range(30)) + "orders 8\nInvoices 449")

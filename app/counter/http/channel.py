@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 from waitress.channel import HTTPChannel
+from waitress.parser import strip_leading_crlf
 from waitress.task import WSGITask
 
 from counter.http.environ import ARRIVED, MISSPELLED_KEY_HEADER, PARSE_ERROR
@@ -74,7 +75,9 @@ class Channel(HTTPChannel):  # type: ignore[misc]
 
     def received(self, data: bytes) -> None:
         """Parse up to the end of one request, and begin its work. waitress would parse all requests in `data`."""
-        self._unparsed = b"" if self._has_ended else data
+        self._unparsed = b"" if self._has_ended else self._unparsed + data
+        if self.request is None:
+            self._unparsed = strip_leading_crlf(self._unparsed)
         while self.connected and not self._task and not self.total_outbufs_len:
             if self.request and self.request.completed:
                 self._task = _Task(self, self.request)
@@ -87,11 +90,11 @@ class Channel(HTTPChannel):  # type: ignore[misc]
 
     def _has_request_bytes(self) -> bool:
         """Return whether input is left to parse. Empty lines between requests don't count (RFC 9112 2.2)."""
-        return bool(self._unparsed if self.request else self._unparsed.lstrip())
+        return bool(self._unparsed) if self.request else strip_leading_crlf(self._unparsed) not in (b"", b"\r")
 
     def _parse(self) -> None:
         if self.request is None:
-            self.request, self._unparsed = Parser(self.adj), self._unparsed.lstrip()
+            self.request = Parser(self.adj)
             self._waiting_since = time.monotonic()
         self._unparsed = self._unparsed[self.request.received(self._unparsed) :]
         # Java's HttpClient waits for this response even if its body is empty.
@@ -110,7 +113,7 @@ class Channel(HTTPChannel):  # type: ignore[misc]
         assert self._task is not None
         [request] = self.requests
         if request.error or request.connection_close or self._is_expired() or self.server.stopping.is_set():
-            request.headers["CONNECTION"] = "close"
+            request.connection_close = True
         elif request.version == "1.1":  # waitress adds this header only for HTTP/1.0
             self._task.response_headers.append(("Connection", "keep-alive"))
         super().service()
@@ -131,7 +134,7 @@ class Channel(HTTPChannel):  # type: ignore[misc]
         super().handle_write()
         self._waiting_since = time.monotonic()
         if not self._has_ended:
-            self.received(self._unparsed)
+            self.received(b"")
         elif self.connected and not self.total_outbufs_len:
             with suppress(OSError):  # the client is gone
                 self.socket.shutdown(socket.SHUT_WR)

@@ -20,8 +20,6 @@ from counter.http.two_step_app import TwoStepApp
 from service.http_server import ListeningServer
 
 _OPTIONS = {
-    "max_request_header_size": 16 * 1024,
-    "max_request_body_size": 64 * 1024,
     # A channel buffers at most one response, so it needs no temporary file. And above the watermark, waitress would
     # wait for the loop, which is a deadlock in the loop's own thread.
     "outbuf_overflow": sys.maxsize,

@@ -94,7 +94,9 @@ class NfsServer(pulumi.ComponentResource):
             opts=pulumi.ResourceOptions(parent=self, depends_on=[server]),
         )
         # The address is unknown in a preview whose namespace does not exist yet.
-        address = service.spec.cluster_ip.apply(lambda ip: pulumi.Output.from_input(ip or cast(str, pulumi.UNKNOWN)))
+        address: pulumi.Output[str] = service.spec.cluster_ip.apply(
+            lambda ip: pulumi.Output.from_input(ip or cast(str, pulumi.UNKNOWN))
+        )
         self.export = address.apply(lambda ip: f"{ip}:{_EXPORT}")
         self.register_outputs({"address": address})
 

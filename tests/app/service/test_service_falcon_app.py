@@ -18,3 +18,9 @@ def test_wrong_method_error_lists_allowed_methods():
     result = TestClient(new_app({"/empty": Empty()})).simulate_post("/empty")
     assert (result.status_code, result.headers["allow"]) == (405, "GET, OPTIONS")
     assert result.json["description"] == "/empty takes GET, OPTIONS, but not POST."
+
+
+def test_error_ignores_the_accept_header():
+    """Falcon would take long to parse some values."""
+    result = TestClient(new_app({})).simulate_get("/", headers={"Accept": "text/xml"})
+    assert (result.content_type, result.json["title"]) == ("application/json", "404 Not Found")

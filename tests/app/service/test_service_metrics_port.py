@@ -78,3 +78,12 @@ def test_client_with_urgent_data_is_disconnected(unused_port):
     with socket.create_connection(("127.0.0.1", unused_port), 60) as connection, suppress(ConnectionResetError):
         connection.send(b"!", socket.MSG_OOB)
         assert connection.recv(1) == b""
+
+
+def test_connection_gets_only_one_response(unused_port):
+    """Responses that a client does not read would pile up on the disk."""
+    serve_metrics(unused_port, CollectorRegistry(), None, {})
+    with socket.create_connection(("127.0.0.1", unused_port), 60) as connection, connection.makefile("rb") as stream:
+        request = b"GET /metrics HTTP/1.1\r\nHost: a\r\n"
+        connection.sendall((request + b"\r\n") * 20 + request + b"Connection: close\r\n\r\n")
+        assert stream.read().count(b"HTTP/1.1 200") == 1

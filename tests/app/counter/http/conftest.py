@@ -5,7 +5,6 @@ from contextlib import ExitStack, closing
 from unittest.mock import Mock
 
 import pytest
-from waitress.trigger import trigger
 
 from counter.coalesced_read import CoalescedRead
 from counter.http import server
@@ -17,22 +16,9 @@ from counter.http.two_step_app import TwoStepApp
 from counter.metrics import Metrics
 from service.falcon_app import FunctionResource
 from service.sockets import listen
-from tests.app.counter.http.running_server import TRIGGER_LOCK, Client, Large, RunningServer, close_waitress
+from tests.app.counter.http.running_server import Client, Large, RunningServer, close_waitress
 from tests.app.counter.http.validating_client import ValidatingClient
 from tests.waiting import TIMEOUT
-
-
-@pytest.fixture(autouse=True)
-def closed_triggers_are_ignored(monkeypatch):
-    """A replica's threads outlive a test's server, and may still try to wake it."""
-    pull = trigger.pull_trigger
-
-    def pull_if_open(self, thunk=None):
-        with TRIGGER_LOCK:
-            if not self._closed:
-                pull(self, thunk)
-
-    monkeypatch.setattr(trigger, "pull_trigger", pull_if_open)
 
 
 @pytest.fixture

@@ -20,14 +20,10 @@ from counter.metrics import Metrics
 from service.sockets import listen
 from tests.waiting import TIMEOUT, wait_until
 
-# Keeps a server's trigger from being closed while another thread pulls it.
-TRIGGER_LOCK = threading.Lock()
-
 
 def close_waitress(waitress):
     """Close the files of a ThreadlessServer that is not running."""
-    with TRIGGER_LOCK:
-        wasyncore.close_all(waitress._map)
+    wasyncore.close_all(waitress._map)
     waitress._selector.close()
 
 

@@ -65,6 +65,7 @@ SERVED = {
         200,
     ),
     "chunks": (CHUNKS + b"4;a=b\r\nbody\r\n1\r\n.\r\n0\r\nX-Sum: 1\r\n\r\n", 200),
+    "chunks, and another request": (CHUNKS + b"0\r\n\r\n" + NEXT, 200, 200),
     "close among others": (header(b"Connection: Upgrade, Close") + NEXT, 200),
     "an upgrade to HTTP/2": (header(b"Connection: Upgrade\r\nUpgrade: h2c") + NEXT, 200, 200),
 }
@@ -76,9 +77,18 @@ REFUSED = {
         f"a key as {name}": (header(f"{name}: a".encode()), 400)
         for name in ("Idempotency_Key", "IdempotencyKey", "Idempotence-Key", "Indempotency-Key", "X-Idempotency-Id")
     },
+    "a space before the start line": (b" " + NEXT, 400),
+    "a bare CR before the start line": (b"\r" + NEXT, 400),
+    "a space between two requests": (NEXT + b" " + NEXT, 200, 400),
+    "no version": (line(b"GET /increment"), 400),
+    "a fragment, which would hide a parameter": (target(b"/increment?a=#&limit=0"), 400),
+    "a folded header": (header(b"X-Folded: a\r\n b"), 400),
+    "two content types": (header(b"Content-Type: text/plain\r\nContent-Type: text/plain"), 400),
+    "a Host with a bar": (b"GET /increment HTTP/1.1\r\nHost: a|b\r\n\r\n", 400),
+    "a token in a trailer": (CHUNKS + b"0\r\nAuthorization: Bearer a\r\n\r\n", 400),
     "a method alone": (line(b"GET"), 400),
     "the start of TLS": (b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n", 400),
-    "the start of HTTP/2": (b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", 400),
+    "the start of HTTP/2": (b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", 505),
     "a lowercase method": (line(b"get /increment HTTP/1.1"), 400),
     "a path without its /": (target(b"increment"), 400),
     "half an IPv6 address": (target(b"http://[::1/increment"), 400),
@@ -104,28 +114,22 @@ AMBIGUOUS = {
     "a length of 5000 digits": (body(b"9" * 5000, b""), 400),
     "two lengths": (body(b"4\r\nContent-Length: 5", b"body" + NEXT), 400),
     "a length with a plus": (body(b"+4", b"body" + NEXT), 400),
-    "chunks and a length": (body(b"5\r\nTransfer-Encoding: chunked", b"0\r\n\r\n" + NEXT), 400),
+    "chunks and a length": (body(b"%d\r\nTransfer-Encoding: chunked" % (5 + len(NEXT)), b"0\r\n\r\n" + NEXT), 200),
     "chunks in HTTP/1.0": (b"POST /increment HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n" + NEXT, 400),
     **{
-        f"chunked twice, {how}": (POST + b"Transfer-Encoding: chunked" + again + b"\r\n\r\n0\r\n\r\n", 400)
-        for how, again in (
-            ("in two headers", b"\r\nTransfer-Encoding: chunked"),
-            ("in one header", b", Chunked"),
-            ("on a continuation line", b",\r\n chunked"),
+        f"chunked twice, {how}": (POST + b"Transfer-Encoding: chunked" + again + b"\r\n\r\n0\r\n\r\n" + NEXT, status)
+        for how, again, status in (
+            ("in two headers", b"\r\nTransfer-Encoding: chunked", 501),
+            ("in one header", b", Chunked", 501),
+            ("on a continuation line", b",\r\n chunked", 400),
         )
     },
-    "chunks, and another request": (CHUNKS + b"0\r\n\r\n" + NEXT, 200),
-    "a chunk whose size ends with LF": (CHUNKS + b"4\n\r\nbody\r\n0\r\n\r\n" + NEXT, 200),
+    "an empty coding": (POST + b"Transfer-Encoding:\r\n\r\n" + NEXT, 400),
+    "a chunk whose size ends with LF": (CHUNKS + b"4\n\r\nbody\r\n0\r\n\r\n" + NEXT, 400),
+    "a trailer that ends with LF": (CHUNKS + b"0\r\nX-Sum: 1\n\n" + NEXT, 400),
     "a chunk that is longer than its size": (CHUNKS + b"3\r\nbody\r\n0\r\n\r\n", 400),
     "a chunk that is too large": (CHUNKS + b"fffffffffffffffff\r\n" + b"a" * 70_000, 413),
     "another coding": (POST + b"Transfer-Encoding: gzip, chunked\r\n\r\n" + NEXT, 501),
-}
-# A backtracking regular expression would take quadratic time on these requests.
-LONG = {
-    "a URL of digits": (target(b"a://" + b"1" * 15_000 + b" x"), 400),
-    "a URL of words": (target(b"http://" + b"a" * 7500 + b"://" + b"b" * 7500 + b" x"), 400),
-    "much space before a value": (header(b"X:" + b" " * 15_000 + b"x"), 400),
-    "a value after many lines": (header(b"X:" + b"\r\n " * 5000 + b"x"), 400),
 }
 
 
@@ -140,7 +144,7 @@ def connection(dependencies, stopping):
     ("sent", "answers"),
     [
         pytest.param(sent, answers, id=description)
-        for description, (sent, *answers) in (SERVED | REFUSED | AMBIGUOUS | LONG).items()
+        for description, (sent, *answers) in (SERVED | REFUSED | AMBIGUOUS).items()
     ],
 )
 def test_odd_request_gets_expected_statuses(connection, replica, sent, answers):
@@ -161,6 +165,9 @@ def test_odd_request_gets_expected_statuses(connection, replica, sent, answers):
         b"Cookie: a=s3cret\nb",
         b"Transfer-Encoding: s3cret",
         b"Content-Length: s3cret",
+        b"Host: s3cret/",
+        HOST + b"Transfer-Encoding: chunked\r\n\r\n0\r\nX-Trailer: s3cret\n",
+        HOST + b"Transfer-Encoding: chunked\r\n\r\n0\r\n X-Trailer: s3cret",
     ],
 )
 def test_neither_response_nor_log_quotes_a_header(connection, caplog, lines):
@@ -173,10 +180,20 @@ def test_neither_response_nor_log_quotes_a_header(connection, caplog, lines):
     assert "s3cret" not in answer + caplog.text
 
 
-def test_ambiguous_length_error_names_both_headers(connection):
-    connection.sendall(AMBIGUOUS["chunks and a length"][0])
+@pytest.mark.parametrize(
+    ("sent", "advice"),
+    [
+        (line(b"get /increment HTTP/1.1"), b"a method in capitals"),
+        (target(b"/increment/my orders"), b"with a space between them"),
+        (target("/counters?prefix=é".encode()), b"a path in ASCII"),
+        (target(b"/increment/order#17"), b"without #"),
+        (header(b"Authorization: Bearer a\n"), b"may end with a newline"),
+    ],
+)
+def test_error_for_common_mistake_has_advice(connection, sent, advice):
+    connection.sendall(sent)
     with connection.makefile("rb") as stream:
-        assert b"both Content-Length and Transfer-Encoding" in stream.read()
+        assert advice in stream.read()
 
 
 def statuses(connection, sent):
