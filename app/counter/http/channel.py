@@ -121,10 +121,6 @@ class Channel(HTTPChannel):  # type: ignore[misc]
         if self.close_when_flushed:  # `handle_write` half-closes instead
             self.close_when_flushed, self._has_ended = False, True
 
-    def send(self, data: bytes, do_close: bool = True) -> int:
-        """Send nothing while a response is being built. waitress would send its headers and its body separately."""
-        return 0 if self._task else int(super().send(data, do_close))
-
     def handle_write(self) -> None:
         """Send buffered output. Once all of it is sent, continue with the next request, or half-close the connection.
 

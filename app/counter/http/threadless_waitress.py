@@ -38,6 +38,9 @@ class ThreadlessServer(ListeningServer):
         """See `Server` for the arguments."""
         # Without a `dispatcher`, waitress would start its threads anyway.
         super().__init__(app.falcon_app, listener, dispatcher=self, **_OPTIONS)
+        # Send nothing while a response is being built, or its headers and its body would be sent separately. waitress
+        # warns if this is passed as an option.
+        self.adj.send_bytes = sys.maxsize
         self.stopping = stopping
         self._app = app
         self._is_shared = is_shared

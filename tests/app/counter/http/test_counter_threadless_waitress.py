@@ -33,7 +33,6 @@ OVERRIDES = {
         "error_task_class",
         "received",
         "service",
-        "send",
         "handle_write",
         "del_channel",
     },
