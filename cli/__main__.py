@@ -172,27 +172,35 @@ def delete(deployment: "Deployment", name: str, is_prefix: bool, yes: bool) -> N
 @click.option(
     "--file",
     type=click.Path(exists=True, dir_okay=False, allow_dash=True),
-    help="A list with a name and a number in each line, such as a CSV file. Use - for standard input, with --yes.",
+    help="A list with a name and a number in each line, such as a CSV file. Use - for standard input, with --yes "
+    "or --dry-run.",
 )
+@click.option("--dry-run", "is_dry_run", is_flag=True, help="Print every change, but change nothing.")
 @_yes
 @_with_deployment(changes=True)
-def raise_(deployment: "Deployment", name: str | None, number: str | None, file: str | None, yes: bool) -> None:
+def raise_(
+    deployment: "Deployment", name: str | None, number: str | None, file: str | None, is_dry_run: bool, yes: bool
+) -> None:
     """Raise counters to the highest numbers that you have stored. Shows the changes, and asks for confirmation.
 
     The counter NAME then continues with NUMBER + 1. A counter that is high enough does not change, so you can repeat
     the command, even while clients count.
     """
-    from cli.highest_numbers import parse_name, parse_number
-    from cli.raise_counters import raise_counters, read_file
+    from cli.highest_numbers import HighestNumbers, parse_name, parse_number
+    from cli.raise_counters import print_changes, raise_counters, read_file
 
-    if file == "-" and not yes:
-        raise click.UsageError("--file - needs --yes, because standard input can't also answer the prompt")
+    if file == "-" and not (yes or is_dry_run):
+        raise click.UsageError("--file - needs --yes or --dry-run, because standard input can't also answer the prompt")
     if file is not None and name is None:
-        raise_counters(deployment, read_file(file), yes)
+        highest = read_file(file)
     elif file is None and name is not None and number is not None:
-        raise_counters(deployment, {parse_name(name): parse_number(number)}, yes)
+        highest = HighestNumbers({parse_name(name): parse_number(number)})
     else:
         raise click.UsageError("pass either NAME and NUMBER, or --file FILE")
+    if is_dry_run:
+        print_changes(deployment, highest)
+    else:
+        raise_counters(deployment, highest, yes)
 
 
 @main.command(epilog="Example: ha-counter snapshot --namespace orders")

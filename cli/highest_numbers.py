@@ -38,6 +38,7 @@ _MAX_QUOTED = 120
 @dataclass
 class HighestNumbers:
     by_name: dict[str, int] = field(default_factory=dict)
+    without_number: set[str] = field(default_factory=set)  # the names that have no number in any line
     skipped: list[str] = field(default_factory=list)  # a message for each line that is not empty, and has no number
 
 
@@ -63,7 +64,8 @@ def parse_name(text: str) -> str:
     if name and not keys.NAME_PATTERN.fullmatch(name):
         raise CommandError(
             f'the name is {_quote(name)}, but must be {keys.NAME_RULE}. The recipe "No gaps" escapes its series with '
-            "`counter_name`, so the series INV/2026 has the counter INV~2f~2026"
+            "`counter_name`, so the series INV/2026 has the counter INV~2f~2026. To list the counters of all series, "
+            "follow docs/recovery.md#raise-the-counters"
         )
     return name
 
@@ -99,11 +101,13 @@ def parse_file(content: bytes) -> HighestNumbers:
                 raise CommandError(f"{line}: {error}") from None
             if number is None:
                 highest.skipped.append(f"{line}: it has no number")
+                highest.without_number.add(name)
             else:
                 highest.by_name[name] = max(number, highest.by_name.get(name, 0))
                 is_at_top = False
     if not highest.by_name:
         raise CommandError("no line has a counter's name and its highest number, such as: orders,449")
+    highest.without_number -= highest.by_name.keys()
     return highest
 
 
@@ -140,7 +144,7 @@ def _split(line_number: int, line: str, delimiters: str) -> _Row:
         [cells] = csv.reader([line], delimiter=delimiter, skipinitialspace=delimiter != " ")
     except csv.Error as error:
         raise CommandError(f"line {line_number}, {_quote(text)}: {error}") from None
-    return _Row(line_number, text, delimiter, [re.sub(r"^'(.*)'$", r"\1", cell.strip()) for cell in cells])
+    return _Row(line_number, text, delimiter, [re.sub(r"^'(.*)'$", r"\1", cell.strip()).strip() for cell in cells])
 
 
 def _without_empty_columns(rows: Sequence[_Row]) -> Sequence[_Row]:

@@ -106,8 +106,13 @@ def format_table(rows: Sequence[tuple[str, ...]], omitted: int = 0) -> list[str]
 
     Each row begins with a counter's name. `omitted` is the number of counters that the caller has already left out.
     """
-    listed = [(format_name(name), *cells) for name, *cells in rows[:MAX_LISTED]]
-    name_width, *widths = (max(map(len, column)) for column in zip(*listed, strict=True))
-    lines = [f"  {name:<{name_width}}  {' '.join(map(str.rjust, cells, widths))}" for name, *cells in listed]
-    more = len(rows) - len(listed) + omitted
+    lines = format_rows(rows[:MAX_LISTED])
+    more = len(rows) - len(lines) + omitted
     return [*lines, f"  and {more:,} more"] if more else lines
+
+
+def format_rows(rows: Sequence[tuple[str, ...]]) -> list[str]:
+    """Format all rows as aligned lines. Each row begins with a counter's name."""
+    named = [(format_name(name), *cells) for name, *cells in rows]
+    name_width, *widths = (max(map(len, column)) for column in zip(*named, strict=True))
+    return [f"  {name:<{name_width}}  {' '.join(map(str.rjust, cells, widths))}" for name, *cells in named]

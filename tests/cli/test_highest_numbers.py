@@ -4,6 +4,7 @@ import csv
 import io
 import random
 import re
+from contextlib import suppress
 
 import pytest
 
@@ -80,6 +81,10 @@ def test_skipped_lines_are_reported():
     ]
 
 
+def test_name_with_only_null_is_without_number():
+    assert parse_file(b"orders,NULL\norders,8\ninvoices,NULL\ninvoices,").without_number == {"invoices"}
+
+
 @pytest.mark.parametrize("text", ['"" 7', '"",7'])
 def test_empty_quotes_mean_the_unnamed_counter(text):
     assert parse_file(text.encode()).by_name == {"": 7}
@@ -93,7 +98,8 @@ def test_empty_quotes_mean_the_unnamed_counter(text):
         ("orders 8\ninvoices-2026 1,449", "line 2, .*the number is '1,449'"),
         ("orders,8\nstore 12,449", "line 2, .*the name is 'store 12'"),
         ("orders|8\nstore 12|", "line 2, .*the name is 'store 12'"),
-        ("INV/2026,449", 'line 1, .*"No gaps" escapes its series'),
+        ("INV/2026,449", 'line 1, .*"No gaps" escapes its series.* docs/recovery.md#raise-the-counters'),
+        ("orders,8\n' ',7", "line 2, .*the name is missing"),
         ("orders,8\ninvoices,2026,", "line 2, .*3 columns"),
         ("credit,2026,", "line 1, .*3 columns"),
         ("series,year,max\ncredit,2026,\ndebit,2026,", "line 2, .*3 columns"),
@@ -147,3 +153,18 @@ def test_random_list_gives_its_numbers_or_error():
         except CommandError as error:
             result = re.sub(r"^line \d+, .*", "an error with a line", str(error))
         assert result == ("an error with a line" if has_mistake else written), content
+
+
+def test_random_text_gives_numbers_or_error():
+    """Cells that are blank, or only partly quoted, must not cause a traceback."""
+    rng = random.Random(1)
+    cells = ["", " ", "\xa0", "'", '"', "orders", "a b", "8", "NULL", "max", "-"]
+
+    def random_line():
+        quoted = [rng.choice(["{}", "'{}'", '"{}"']).format(rng.choice(cells)) for _ in range(rng.randint(1, 3))]
+        return rng.choice(",;\t| ").join(quoted)
+
+    for _ in range(5000):
+        text = "\n".join(random_line() for _ in range(rng.randint(1, 3)))
+        with suppress(CommandError):
+            assert set(parse_file(text.encode()).by_name.values()) == {8}, text

@@ -124,7 +124,7 @@ def test_production_stack_requires_tokens_and_uploads_backups(production, garage
 
 
 def test_runbook_raises_counters_after_lost_increments(production, garage, system):
-    query, console = blocks(RUNBOOK, "Raise the counters")
+    _, query, console = blocks(RUNBOOK, "Raise the counters")
     command = script(console, CONTEXT=system.layout.name, NAMESPACE=NAMESPACE)
     uploaded = {"orders": 5, "invoices-2025": 120}
     stored = {"orders": 8, "invoices-2025": 120, "invoices-2026": 449}
@@ -158,6 +158,6 @@ def export(highest, query, path):
     with closing(sqlite3.connect(":memory:")) as database, path.open("w", newline="") as file:
         database.execute("CREATE TABLE orders (series, number)")
         orders = [(series, number + 1) for series in highest for number in range(highest[series])]
-        database.executemany("INSERT INTO orders VALUES (?, ?)", [*orders, ("invoices-2027", None)])
+        database.executemany("INSERT INTO orders VALUES (?, ?)", orders)
         rows = database.execute(query)
         csv.writer(file).writerows([[column[0] for column in rows.description], *rows])

@@ -3,14 +3,17 @@
 import re
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import redirect_stdout
 
 import pytest
 import requests
 
-from tests.docs.pages import ROOT, RUNBOOK, blocks
+from tests.cli.deployed.fake_deployment import NAMESPACE
+from tests.docs.pages import ROOT, RUNBOOK, blocks, script
 from tests.members import databases
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.misbehaving_proxy import FAULTS, misbehaving_proxy
+from tests.members.operators import operator_of_new_replica
 from tests.members.recipes import example, numbers_of, retry
 from tests.members.replica_process import replica_process
 
@@ -168,12 +171,40 @@ def test_above_misses_numbers_of_other_database(shop, other_shop, own_cluster):
 
 
 def test_runbook_query_lists_the_highest_numbers(shop):
-    query, _ = blocks(RUNBOOK, "Raise the counters")
+    _, query, _ = blocks(RUNBOOK, "Raise the counters")
     for series in ("orders", "invoices"):
         shop["add_order"]("coffee", series)
     retry(shop["number_orders"])
 
     assert dict(shop["execute"](query)) == {"orders": 2, "invoices": None}
+
+
+def test_runbook_continues_escaped_series_of_two_databases(shop, other_shop, own_cluster, tmp_path):
+    listing, _, console = blocks(RUNBOOK, "Raise the counters")
+    _, *command = script(console, NAMESPACE=NAMESPACE).split()
+    all_series = ["orders", "INV/2027", "invoices-Müller GmbH", "a~b"]
+
+    def add_order(system, series):
+        system["add_order"](series, series)
+        retry(system["number_orders"], series)
+        return numbers_of(system, series)[-1]
+
+    # The two systems alternate in having a series' highest number, so that `above` can't help the other one.
+    systems = dict(zip(all_series, [(shop, other_shop), (other_shop, shop)] * 2, strict=True))
+    highest = {series: [add_order(system, series) for system in systems[series]][-1] for series in all_series}
+    shop["add_order"]("tea", "too long for a counter's name" + "/" * 50)
+    for prefix in ("n/", "k"):
+        own_cluster.etcdctl("del", "--prefix", prefix)
+
+    with (tmp_path / "highest.csv").open("w") as file, redirect_stdout(file):
+        for system in (shop, other_shop):
+            exec(listing, system)
+    with operator_of_new_replica(own_cluster) as operator:
+        code, output = operator.run(*command, "--yes")
+        assert code == 0, output
+        for series in all_series:
+            assert add_order(systems[series][0], series) == highest[series] + 1
+        assert operator.totals() == {shop["counter_name"](series): highest[series] + 1 for series in all_series}
 
 
 def test_one_order_reads_few_rows_of_large_table(shop, database):

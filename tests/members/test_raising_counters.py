@@ -1,5 +1,6 @@
 """`ha-counter raise` with real members and a real replica. tests/e2e runs it through Kubernetes."""
 
+import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -11,59 +12,19 @@ from click.testing import CliRunner
 
 from cli.__main__ import main
 from cli.deployed import replicas
-from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment
 from tests.members.cluster import TIMEOUT, wait_until
-from tests.members.replica_process import replica_process
-from tests.ports import unused_port
-from tools.kube.pod_http import first_pod
+from tests.members.operators import operator_of_new_replica
 
 pytestmark = pytest.mark.slow
 
 
-class Operator:
-    """A user of the command. Only Kubernetes is fake: it leads to the cluster's etcdctl, and to the replica's port."""
-
-    def __init__(self, cluster, url, port):
-        self.url, self.port, self.kube = url, port, FakeDeployment()
-        self.kube.execute = lambda _namespace, _pod, _container, words: cluster.etcdctl(*words[1:])
-        self.kube.add_pod("etcd", local_port=0)
-        self.use_port(port)
-
-    def use_port(self, port):
-        self.kube.add_pod("counter", port, 8083)
-        container = {"name": "counter", "env": [{"name": "LOOPBACK_PORT", "value": "8083"}] if port else []}
-        self.kube.put(first_pod(self.kube, NAMESPACE, "counter") | {"spec": {"containers": [container]}})
-
-    def run(self, *words, stdin=""):
-        result = CliRunner().invoke(main, words, input=stdin, catch_exceptions=False)
-        return result.exit_code, result.output
-
-    def raise_all(self, highest):
-        return self.run("raise", "--file=-", "--yes", stdin="".join(f'"{name}",{highest[name]}\n' for name in highest))
-
-    def increment(self, name):
-        return requests.post(f"{self.url}/increment/{name}".rstrip("/"), timeout=TIMEOUT).json()["value"]
-
-    def totals(self):
-        counters = requests.get(f"{self.url}/counters", timeout=TIMEOUT).json()["counters"]
-        return {each["name"]: each["value"] for each in counters}
-
-
 @pytest.fixture
-def start(own_cluster, monkeypatch):
+def start(own_cluster):
     """Yield a function that starts a replica with additional environment variables, and returns its operator."""
     for prefix in ("n/", "w/"):
         own_cluster.etcdctl("del", "--prefix", prefix)
     with ExitStack() as stack:
-
-        def start(**variables):
-            port = unused_port()
-            url = stack.enter_context(replica_process(own_cluster, LOOPBACK_PORT=str(port), **variables))
-            operator = Operator(own_cluster, url, port)
-            monkeypatch.setattr("cli.deployment.Kube", lambda *_: operator.kube)
-            return operator
-
-        yield start
+        yield lambda **variables: stack.enter_context(operator_of_new_replica(own_cluster, **variables))
 
 
 @pytest.fixture
@@ -79,7 +40,8 @@ def test_counters_continue_with_exactly_the_next_number(start, capfd):
     code, output = operator.raise_all(highest)
 
     assert code == 0
-    assert "created new at 1\ncreated (no name) at 9,000,000,000,000,000\n3 raised, 2 already high enough" in output
+    assert "raised orders from 5 to 8\ncreated new at 1\n" in output
+    assert "created (no name) at 9,000,000,000,000,000\n3 raised, 2 already high enough" in output
     assert "0 raised, 5 already high enough" in operator.raise_all(highest)[1]
     assert [*map(operator.increment, highest)] == [9, 121, 2, 1, 9 * 10**15 + 1]
     assert "raised the counter 'orders' to 8" in capfd.readouterr().out
@@ -91,15 +53,76 @@ def test_batch_of_longest_names_fits_the_port(operator):
     assert (operator.raise_all(highest)[0], operator.totals()) == (0, highest)
 
 
-def test_long_prompt_begins_with_mistyped_name(operator, tmp_path):
+def test_long_prompt_shows_mistyped_name(operator, tmp_path):
     operator.raise_all(totals := {"invoices": 400, "orders": 5})
-    (tmp_path / "list").write_text("".join(f"A-{n} 1\n" for n in range(30)) + "orders 8\nInvoices 449")
+    (tmp_path / "list").write_text("".join(f"A-{n} {500 + n}\n" for n in range(30)) + "orders 8\nInvoices 449")
 
     code, output = operator.run("raise", f"--file={tmp_path / 'list'}")
 
     assert (code, operator.totals()) == (1, totals)
-    assert "will be created:\n  Invoices  new, next number 450 (similar to invoices)\n" in output
-    assert "  and 21 more\nThese counters will be raised:\n  orders  5 now, next number 9\n" in output
+    assert "will be created:\n  A-29      new, next number 530\n" in output
+    assert "  Invoices  new, next number 450 (similar to invoices)\n  and 20 more, which jump by at most 519" in output
+    assert "will be raised:\n  orders  5 now, next number 9\nTo lower" in output
+
+
+@pytest.fixture
+def long_list(operator, tmp_path):
+    """Return a file with 30 existing counters. The last one has the largest jump, but not the largest number."""
+    operator.raise_all({f"big-{n}": 90_000_000 for n in range(1, 30)} | {"typo": 100})
+    file = tmp_path / "list"
+    file.write_text("".join(f"big-{n},{90_000_000 + n}\n" for n in range(1, 30)) + "typo,20260117\n")
+    return file
+
+
+def test_prompt_begins_with_the_largest_jump(operator, long_list):
+    _, output = operator.run("raise", f"--file={long_list}")
+
+    *rows, omitted = output.partition("will be raised:\n")[2].splitlines()[:11]
+    assert rows[0] == "  typo           100 now, next number 20,260,118"
+    assert [row.split()[0] for row in rows[1:]] == [f"big-{n}" for n in range(29, 20, -1)]
+    assert omitted == "  and 20 more, which jump by at most 20. --dry-run lists them all"
+
+
+def test_dry_run_prints_every_change(operator, long_list):
+    totals, new = operator.totals(), [f"new-{n}" for n in range(30)]
+    text = long_list.read_text() + "".join(f"{name},1\n" for name in new)
+
+    for options in ([], ["--yes"]):
+        result = CliRunner().invoke(main, ["raise", "--file=-", "--dry-run", *options], input=text)
+
+        assert (result.exit_code, operator.totals()) == (0, totals)
+        assert sorted(re.findall(r"(?m)^  (\S+)", result.stdout)) == sorted([*totals, *new])
+
+
+def test_result_has_every_earlier_total(operator, long_list):
+    _, output = operator.run("raise", f"--file={long_list}", "--yes")
+
+    assert output.count(" from 90,000,000 to 90,000,0") == 29
+    assert output.endswith("raised typo from 100 to 20,260,117\n30 raised, 0 already high enough\n")
+
+
+def test_interrupted_command_names_raised_counters(operator, monkeypatch, capsys, tmp_path):
+    (tmp_path / "list").write_text("".join(f"n-{number},5\n" for number in range(150)))
+    raise_totals = replicas.raise_totals
+
+    def interrupt_second_batch(kube, namespace, numbers):
+        if "n-100" in numbers:
+            raise KeyboardInterrupt
+        return raise_totals(kube, namespace, numbers)
+
+    monkeypatch.setattr(replicas, "raise_totals", interrupt_second_batch)
+    with pytest.raises(KeyboardInterrupt):
+        main(["raise", f"--file={tmp_path / 'list'}", "--yes"])
+
+    assert set(re.findall(r"created (\S+) at 5", capsys.readouterr().out)) == operator.totals().keys() != set()
+
+
+def test_names_without_a_number_are_counted(operator):
+    outputs = [operator.run("raise", "--file=-", "--yes", stdin="orders,8\ninvoices,NULL")[1] for _ in range(2)]
+
+    assert "Names without a number, whose counters may be behind: 1.\nTo lower" in outputs[0]
+    assert outputs[0].endswith("1 raised, 0 already high enough, 1 without a number\n")
+    assert outputs[1].endswith("0 raised, 1 already high enough, 1 without a number\n")
 
 
 def test_mistakes_change_nothing(operator):

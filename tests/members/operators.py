@@ -1,0 +1,53 @@
+"""A user of `ha-counter`, with real members and a real replica."""
+
+from contextlib import contextmanager
+from unittest.mock import patch
+
+import requests
+from click.testing import CliRunner
+
+from cli.__main__ import main
+from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment
+from tests.members.cluster import TIMEOUT
+from tests.members.replica_process import replica_process
+from tests.ports import unused_port
+from tools.kube.pod_http import first_pod
+
+
+class Operator:
+    """A user of the command. Only Kubernetes is fake: it leads to the cluster's etcdctl, and to the replica's port."""
+
+    def __init__(self, cluster, url, port):
+        self.url, self.port, self.kube = url, port, FakeDeployment()
+        self.kube.execute = lambda _namespace, _pod, _container, words: cluster.etcdctl(*words[1:])
+        self.kube.add_pod("etcd", local_port=0)
+        self.use_port(port)
+
+    def use_port(self, port):
+        self.kube.add_pod("counter", port, 8083)
+        container = {"name": "counter", "env": [{"name": "LOOPBACK_PORT", "value": "8083"}] if port else []}
+        self.kube.put(first_pod(self.kube, NAMESPACE, "counter") | {"spec": {"containers": [container]}})
+
+    def run(self, *words, stdin=""):
+        result = CliRunner().invoke(main, words, input=stdin, catch_exceptions=False)
+        return result.exit_code, result.output
+
+    def raise_all(self, highest):
+        return self.run("raise", "--file=-", "--yes", stdin="".join(f'"{name}",{highest[name]}\n' for name in highest))
+
+    def increment(self, name):
+        return requests.post(f"{self.url}/increment/{name}".rstrip("/"), timeout=TIMEOUT).json()["value"]
+
+    def totals(self):
+        counters = requests.get(f"{self.url}/counters", timeout=TIMEOUT).json()["counters"]
+        return {each["name"]: each["value"] for each in counters}
+
+
+@contextmanager
+def operator_of_new_replica(cluster, **variables):
+    """Run a replica with additional environment variables, and yield its operator."""
+    port = unused_port()
+    with replica_process(cluster, LOOPBACK_PORT=str(port), **variables) as url:
+        operator = Operator(cluster, url, port)
+        with patch("cli.deployment.Kube", lambda *_: operator.kube):
+            yield operator
