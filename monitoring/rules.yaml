@@ -1,8 +1,8 @@
 # Rules for Prometheus. docs/alerts.md has a section for each alert: what it means, and what to do.
 #
 # The rules apply to each cluster and namespace separately. They need the labels `namespace` and `pod` on all metrics,
-# and the pods' own labels `app.kubernetes.io/name` and `app.kubernetes.io/part-of`, which distinguish our etcd from
-# others. The label `cluster` is needed only if the metrics come from several clusters.
+# and the pods' own labels `app.kubernetes.io/name` and `app.kubernetes.io/part-of`, which distinguish our pods from
+# others that export the same metrics. The label `cluster` is needed only if the metrics come from several clusters.
 #
 # Page the on-call engineer for critical alerts, and investigate warnings the same day. docs/alerts.md defines both.
 groups:
@@ -103,7 +103,8 @@ groups:
           sum by (cluster, namespace) (
             rate(counter_http_requests_total{route="/increment", code="500"}[5m]) > 0
             or counter_http_requests_total{route="/increment", code="500"}
-            and on (cluster, namespace, pod) time() - process_start_time_seconds < 5 * 60
+            and on (cluster, namespace, pod)
+            time() - process_start_time_seconds{app_kubernetes_io_part_of="ha-counter"} < 5 * 60
           ) > 0
         labels: {severity: critical}
         annotations:
@@ -269,12 +270,15 @@ groups:
             increase(controller_damaged_members_total[1d]) > 0
             or max_over_time((
               controller_damaged_members_total
-              and on (cluster, namespace, pod) time() - process_start_time_seconds < 15 * 60
+              and on (cluster, namespace, pod)
+              time() - process_start_time_seconds{app_kubernetes_io_part_of="ha-counter"} < 15 * 60
             )[1d:1m])
           ) > 0
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations:
-          summary: An etcd member in {{ $labels.namespace }} was replaced, because its data differed from the others'.
+          summary: >-
+            An etcd member in {{ $labels.namespace }} was replaced because its data differed, so clients may get
+            duplicates.
           runbook: docs/alerts.md#etcddatadamaged
       - alert: EtcdDatabaseNearlyFull
         expr: >-
@@ -360,7 +364,8 @@ groups:
           sum by (cluster, namespace) (
             increase(backup_proofs_total{outcome="failed"}[15m]) > 0
             or backup_proofs_total{outcome="failed"}
-            and on (cluster, namespace, pod) time() - process_start_time_seconds < 15 * 60
+            and on (cluster, namespace, pod)
+            time() - process_start_time_seconds{app_kubernetes_io_part_of="ha-counter"} < 15 * 60
           ) > 0
         labels: {severity: warning}
         annotations:

@@ -142,7 +142,8 @@ tests:
       - series: counter_http_requests_total{namespace="n", pod="new", route="/increment", code="500"}
         values: _x30 10x30
       - {series: 'backup_proofs_total{namespace="n", pod="new", outcome="failed"}', values: _x30 1x30}
-      - {series: 'process_start_time_seconds{namespace="n", pod="new"}', values: _x30 1790x30}
+      - series: process_start_time_seconds{namespace="n", pod="new", app_kubernetes_io_part_of="ha-counter"}
+        values: _x30 1790x30
     promql_expr_test:
       - eval_time: 31m
         expr: *firing
@@ -156,8 +157,10 @@ tests:
       - *watched
       - series: counter_http_requests_total{namespace="n", pod="old", route="/increment", code="500"}
         values: _x30 10x30
-      - {series: 'process_start_time_seconds{namespace="n", pod="old"}', values: _x30 100x30}
-      - {series: 'process_start_time_seconds{namespace="n", pod="new"}', values: _x30 1790x30}
+      - series: process_start_time_seconds{namespace="n", pod="old", app_kubernetes_io_part_of="ha-counter"}
+        values: _x30 100x30
+      - series: process_start_time_seconds{namespace="n", pod="new", app_kubernetes_io_part_of="ha-counter"}
+        values: _x30 1790x30
     promql_expr_test:
       - {eval_time: 1h, expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', exp_samples: []}
   - name: "NoReplicaCounts: fires only with the last replica"
@@ -460,7 +463,8 @@ tests:
         series: up{namespace="n", pod="etcd-0", app_kubernetes_io_name="etcd", app_kubernetes_io_part_of="ha-counter"}
         values: 1x1500
       - {series: 'controller_damaged_members_total{namespace="n", pod="a"}', values: 0x30 1x1470}
-      - {series: 'process_start_time_seconds{namespace="n", pod="a"}', values: 1x1500}
+      - series: process_start_time_seconds{namespace="n", pod="a", app_kubernetes_io_part_of="ha-counter"}
+        values: 1x1500
     promql_expr_test:
       - {eval_time: 30m, expr: *firing, exp_samples: []}
       - {eval_time: 31m, expr: *firing, exp_samples: &damaged [{labels: '{alertname="EtcdDataDamaged"}', value: 1}]}
@@ -471,7 +475,8 @@ tests:
     input_series:
       - *watched_for_a_day
       - {series: 'controller_damaged_members_total{namespace="n", pod="a"}', values: _x30 1x2 stale}
-      - {series: 'process_start_time_seconds{namespace="n", pod="a"}', values: _x30 1790x2 stale}
+      - series: process_start_time_seconds{namespace="n", pod="a", app_kubernetes_io_part_of="ha-counter"}
+        values: _x30 1790x2 stale
       - {series: 'controller_damaged_members_total{namespace="n", pod="b"}', values: _x33 0x1470}
     promql_expr_test:
       - {eval_time: 30m, expr: *firing, exp_samples: *damaged}
@@ -482,7 +487,8 @@ tests:
     input_series:
       - *watched
       - {series: 'controller_damaged_members_total{namespace="n", pod="a"}', values: _x30 1x30}
-      - {series: 'process_start_time_seconds{namespace="n", pod="a"}', values: _x30 100x30}
+      - series: process_start_time_seconds{namespace="n", pod="a", app_kubernetes_io_part_of="ha-counter"}
+        values: _x30 100x30
     promql_expr_test:
       - {eval_time: 40m, expr: *firing, exp_samples: []}
   - name: EtcdDatabaseNearlyFull

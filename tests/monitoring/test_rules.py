@@ -92,6 +92,27 @@ def test_rules_and_dashboard_use_existing_metrics():
     assert [name for name in names if re.sub("_(total|bucket|sum|count)$", "", name) not in known] == []
 
 
+def test_metrics_of_other_programs_have_our_label():
+    """Without it, a query reads the series of all targets in a shared Prometheus, and may exceed its sample limit."""
+    panel_queries = [json.loads(text) for text in re.findall(r'"expr": (".*")', DASHBOARD.read_text())]
+    selectors = [
+        each for query in [*(rule["expr"] for rule in rules()), *panel_queries] for each in selectors_in(query)
+    ]
+    only_ours = re.compile(
+        "(counter|controller|backup|ha_counter)_|namespace:|ALERTS"
+    )  # alerts have only grouped labels
+    shared = [selector for selector in selectors if not only_ours.match(selector)]
+
+    assert {"up", "process_start_time_seconds", "etcd_server_is_leader"} <= {each.split("{")[0] for each in shared}
+    assert [selector for selector in shared if 'app_kubernetes_io_part_of="ha-counter"' not in selector] == []
+
+
+def selectors_in(query):
+    """Return each metric of a query, with its label matchers."""
+    other_syntax = r'\b(?:by|on|group_left) \(.*?\)|\[.*?\]|".*?"|\w+(?=\(| by)|\b(?:and|or|unless|offset|\d\w*)\b'
+    return [match[1] for match in re.finditer(rf"{other_syntax}|([\w:]+(?:\{{.*?\}})?)", query) if match[1]]
+
+
 def test_series_of_alerts_begin_at_zero():
     """A rate misses the events with which a series begins."""
     registries = [program.metrics.Metrics().registry for program in (counter, controller, backup)]
@@ -130,7 +151,7 @@ def test_every_outcome_that_is_our_fault_pages():
 
 
 def test_duplicates_and_outages_without_outcome_page():
-    assert CRITICAL.keys() >= {"ValuesMayRepeat", "AnotherDeploymentCounts"}
+    assert CRITICAL.keys() >= {"ValuesMayRepeat", "AnotherDeploymentCounts", "EtcdDataDamaged"}
     assert CRITICAL.keys() >= {"InternalErrors", "NoReplicaCounts", "NothingWatched", "WorkloadSilent"}
 
 
