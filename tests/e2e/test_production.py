@@ -4,25 +4,29 @@ import csv
 import json
 import os
 import pty
+import re
 import secrets
 import sqlite3
 import sys
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import pytest
 import yaml
 
+from chaos import processes
 from chaos.system import System
-from counter.http.access import token_hash
 from local.garage import REGION, running_garage
 from tests.docs.pages import ROOT, RUNBOOK, blocks, script
 from tests.e2e.commands import CONNECT, copy_of_checkout, run, wait_for_upload
 from tools.waiting import wait_for
 
 NAMESPACE = "prod"
-TOKEN, WRONG_TOKEN = secrets.token_hex(32), "0" * 64
+PAGE = ROOT / "docs/production.md"
+URL = f"http://svc-counter.{NAMESPACE}.svc:8080"
+WRONG_TOKEN = "0" * 64
 
 # Prints the status and the value of a POST to a URL with a token, and with an idempotency key if one is given.
 POST = """
@@ -42,6 +46,7 @@ class Production:
 
     checkout: Path
     system: System
+    token: str = ""
 
     def make(self, target, *arguments):
         command = ["make", target, f"CONTEXT={self.system.layout.name}", "STACK=prod", *arguments]
@@ -57,24 +62,43 @@ class Production:
 
     def post(self, counter, *token_and_key):
         """Return the status and the value of an increment that the pod `stranger` sends."""
-        url = f"http://svc-counter.{NAMESPACE}.svc:8080/increment/{counter}"
+        url = f"{URL}/increment/{counter}"
         command = ["exec", "stranger", "--", "python", "-c", POST, url, *token_and_key]
         return tuple(map(int, self.system.in_namespace("default").kubectl(*command).split()))
 
     def increment(self, counter):
         key = secrets.token_hex()
-        return wait_for("an increment", lambda: self.post(counter, TOKEN, key)[1])
+        return wait_for("an increment", lambda: self.post(counter, self.token, key)[1])
 
     def confirm(self, command):
-        """Run a `ha-counter` command line at a terminal, answer its prompt with yes, and return all that it prints."""
+        """Run a `ha-counter` command line at a terminal, answer any prompt with yes, and return all that it prints."""
+        kubeconfig = yaml.safe_load(self.system.layout.kubeconfig.read_text())
+        # The page's context needs a namespace only because the cluster also has the shared stack.
+        context = kubeconfig["contexts"][0]["context"] | {"namespace": NAMESPACE}
+        kubeconfig["contexts"].append({"name": "prod", "context": context})
+        (self.checkout / "kubeconfig").write_text(json.dumps(kubeconfig))
         keyboard, terminal = pty.openpty()
         try:
             os.write(keyboard, b"y\n")
             script = f'ha-counter() {{ "{sys.executable}" -m cli "$@"; }}; {command} < {os.ttyname(terminal)}'
-            return run(["bash", "-c", script], self.checkout, KUBECONFIG=str(self.system.layout.kubeconfig))
+            return run(["bash", "-c", script], self.checkout, KUBECONFIG="kubeconfig")
         finally:
             os.close(keyboard)
             os.close(terminal)
+
+    def curl_from(self, pod, commands):
+        """Run `curl` commands in a pod's network, and return what they print. The pod's image has no curl."""
+        [process] = processes.of_pod(self.system, pod)
+        service = self.system.in_namespace(NAMESPACE).kubectl("get", "service/svc-counter", "--output=json")
+        resolve = f"--resolve {urlsplit(URL).netloc}:{json.loads(service)['spec']['clusterIP']}"
+        curl = f'curl() {{ nsenter --target={process} --net curl --noproxy "*" {resolve} "$@"; }}'
+        return run(["bash", "-c", f"{curl}; {commands}"], COUNTER_TOKEN=self.token)
+
+
+def command_in(heading):
+    """Return the `ha-counter` command under a heading of the page."""
+    [command] = re.findall(r"(?m)^ha-counter .*", script(*blocks(PAGE, heading)))
+    return command
 
 
 @pytest.fixture
@@ -86,8 +110,12 @@ def garage(system, tmp_path):
 @pytest.fixture
 def production(system, stranger, garage, tmp_path):
     """Deploy the stack, which must give no warning. Afterwards, `make destroy` must keep the bucket."""
-    documented = (ROOT / "docs/production.md").read_text().partition("```yaml\n")[2].partition("```")[0]
-    stack = yaml.safe_load(documented.replace("sha256:HASH", token_hash(TOKEN)))
+    production = Production(copy_of_checkout(tmp_path), system)
+    heading = "3. Create a token for each client"
+    printed = blocks(PAGE, heading)[0].partition("\n")[2].replace("TOKEN", r"(\w+)").replace("HASH", r"(\w+)")
+    production.token, token_hash = re.fullmatch(printed, production.confirm(command_in(heading))).groups()
+    _, config, _ = blocks(PAGE, "4. Write the config")
+    stack = yaml.safe_load(config.replace("HASH", token_hash))
     own_values = {
         "context": system.layout.name,
         "registry": system.layout.registry,
@@ -101,7 +129,6 @@ def production(system, stranger, garage, tmp_path):
         "offsiteSecretAccessKey": garage.secret_access_key,
     }
     stack["config"] |= {f"ha-counter:{key}": value for key, value in own_values.items()}
-    production = Production(copy_of_checkout(tmp_path), system)
     (production.checkout / "Pulumi.prod.yaml").write_text(json.dumps(stack))
     try:
         assert "warning" not in production.make("up").lower()
@@ -112,15 +139,18 @@ def production(system, stranger, garage, tmp_path):
     assert garage.client("prod").list("snapshots").collect()
 
 
-def test_production_stack_requires_tokens_and_uploads_backups(production, garage):
-    refused = [("orders", TOKEN), ("tickets", TOKEN), ("orders", WRONG_TOKEN)]
+def test_production_steps_work_as_printed(production, garage, stranger):
+    print(status := production.confirm(command_in("5. Deploy")))
+    assert (status.startswith("All is well\n"), "\nBucket " in status) == (True, True)
+    production.confirm(command_in("6. Continue your old counts"))
+    [checks] = blocks(PAGE, "7. Let clients in")
+    assert production.curl_from(stranger, script(checks, URL=URL)).split() == re.findall(r"(?m)^\d+$", checks)
+
+    refused = [("orders", production.token), ("tickets", production.token), ("orders", WRONG_TOKEN)]
     assert [production.post(*request)[0] for request in refused] == [400, 403, 401]
-    assert production.post("orders", TOKEN, "order-1") == (200, 1)
+    assert production.post("orders", production.token, "order-1") == (200, 42000)
     bucket = garage.client("prod")
     wait_for("a copy in the bucket", lambda: bucket.list("snapshots").collect() and bucket.list("journal").collect())
-    print(output := production.ha_counter("status"))
-    assert "orders 1" in output
-    assert "Bucket " in output
 
 
 def test_runbook_raises_counters_after_lost_increments(production, garage, system):
