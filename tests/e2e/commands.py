@@ -125,7 +125,7 @@ def counting(system, title, *, may_fail=False):
     assert may_fail or not failures, failures
 
 
-PREVIOUS_RELEASE = "e3ccf8f0"  # 1.8.0
+PREVIOUS_RELEASE = "7b286625"  # 1.9.0
 
 
 CONNECT = """
