@@ -9,10 +9,9 @@ from collections import Counter
 from typing import Any
 
 from waitress.channel import HTTPChannel
-from waitress.parser import HTTPRequestParser
 from waitress.server import TcpWSGIServer
-from waitress.utilities import Error
 
+from service.http_parser import BaseParser
 from service.sockets import ACCEPT_PAUSE, listen
 
 _log = logging.getLogger(__name__)
@@ -21,31 +20,6 @@ MAX_CONNECTIONS = 50
 
 # Requests of these sizes are refused, in bytes. waitress keeps smaller bodies in memory, and not in a temporary file.
 _LIMITS = {"max_request_header_size": 16 * 1024, "max_request_body_size": 64 * 1024}
-
-INVALID_START_LINE = "Start line is invalid"  # in waitress's words
-
-# Advice for the errors of common mistakes, by the error's first words.
-_ADVICE = {
-    ("Bare CR or LF",): "A value, such as a token, may end with a newline: remove that",
-    (INVALID_START_LINE, "Malformed HTTP method", "Bad URI"): (
-        "Send a method in capitals, a path in ASCII without #, and HTTP/1.1, with a space between them"
-    ),
-}
-
-
-class RedactingParser(HTTPRequestParser):  # type: ignore[misc]
-    """A waitress parser whose errors quote no headers, because headers may contain tokens and clients log errors."""
-
-    error: Error | None
-
-    def received(self, data: bytes) -> int:
-        """Parse more of the request, including a chunked body's trailer. Returns how many bytes belong to it."""
-        consumed: int = super().received(data)
-        if self.error:
-            reason = self.error.body.partition(' "')[0]
-            advice = [text for beginnings, text in _ADVICE.items() if reason.startswith(beginnings)]
-            self.error.body = ". ".join([reason, *advice])
-        return consumed
 
 
 class ListeningServer(TcpWSGIServer):  # type: ignore[misc]
@@ -72,7 +46,7 @@ class ListeningServer(TcpWSGIServer):  # type: ignore[misc]
         return time.monotonic() < self._paused_until
 
 
-class _SingleRequestParser(RedactingParser):
+class _SingleRequestParser(BaseParser):
     # Otherwise, a client could send hundreds of requests at once, and read no response. waitress would write the
     # responses to a temporary file, and finally let a thread wait for that client.
     connection_close = True

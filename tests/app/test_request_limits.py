@@ -15,6 +15,7 @@ from tests.waiting import TIMEOUT, wait_until
 
 KIB = 1024
 POST = b"POST /unknown HTTP/1.1\r\nHost: a\r\nConnection: close\r\n"
+SLOPPY_POST = POST.replace(b"Host: a", b"Host: :80") + b"Content-Type: a\r\nContent-Type: b\r\n"
 CHUNKED = POST + b"Transfer-Encoding: chunked\r\n\r\n"
 
 
@@ -35,6 +36,13 @@ STATUSES = {
     "a larger body in chunks": (CHUNKED + b"fffff\r\n".ljust(64 * KIB, b"a"), 413),
     "a chunk size without an end": (CHUNKED + b"0" * (8 * KIB + 1), 413),
     "a trailer without an end": (CHUNKED + b"0\r\n" + b"a" * (16 * KIB + 1), 431),
+    "harmless mistakes": (SLOPPY_POST + b"\r\n", 404),
+    "a long invalid Host": (POST.replace(b"Host: a", b"Host: " + b"a|" * 8000) + b"\r\n", 404),
+    "many content types": (SLOPPY_POST + b"Content-Type:\r\n" * 1000 + b"\r\n", 404),
+    "harmless mistakes, and a second Host": (SLOPPY_POST + b"Host: :80\r\n\r\n", 400),
+    "harmless mistakes, and two lengths": (SLOPPY_POST + b"Content-Length: 0\r\n" * 2 + b"\r\n", 400),
+    "harmless mistakes, and a folded header": (SLOPPY_POST + b" c\r\n\r\n", 400),
+    "harmless mistakes, and a bad chunk": (SLOPPY_POST + b"Transfer-Encoding: chunked\r\n\r\nx\r\n", 400),
     # Regular expressions that backtrack would take minutes for the first of these.
     "a URL of digits": (b"GET a://" + b"1" * 16_000 + b" x y\r\n\r\n", 400),
     "a URL of words": (b"GET http://" + b"a" * 8000 + b"://" + b"b" * 8000 + b" x y\r\n\r\n", 400),

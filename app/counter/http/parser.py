@@ -6,12 +6,15 @@ from waitress.parser import ParsingError
 from waitress.utilities import BadRequest
 
 from counter.http.idempotency_key import is_key_name
-from service.http_server import INVALID_START_LINE, RedactingParser
+from service.http_parser import INVALID_START_LINE, BaseParser
 
 _BARE_LF = re.compile(rb"(?<!\r)\n")
 
+# A name or an address, and maybe a port. Either may be empty.
+_HOST = re.compile(r"(?:[^\s,/?#@:]+|\[[0-9A-Fa-f:.]+\])?(?::[0-9]*)?")
 
-class Parser(RedactingParser):
+
+class Parser(BaseParser):
     """An incremental parser for one request.
 
     Attributes:
@@ -48,3 +51,7 @@ class Parser(RedactingParser):
         if b"mpot" in header_plus.lower() and not self.headers.keys() & {"IDEMPOTENCY_KEY", "X_IDEMPOTENCY_KEY"}:
             names = (line.partition(":")[0] for line in header_plus.decode("latin-1").split("\r\n")[1:])
             self.misspelled_key_header = next(filter(is_key_name, names), "")
+
+    def tolerates_host(self, host: str, /) -> bool:
+        """Refuse a Host that looks like a list or a URL, which a proxy may read in different ways."""
+        return _HOST.fullmatch(host) is not None

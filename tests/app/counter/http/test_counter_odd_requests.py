@@ -5,6 +5,7 @@ Nearly all of them are for /increment, so each 200 must add one to the count, an
 
 import http.client
 import json
+import re
 import socket
 
 import pytest
@@ -18,6 +19,7 @@ from tests.waiting import TIMEOUT
 HOST = b"Host: a.host\r\n"
 GET = b"GET /increment HTTP/1.1\r\n" + HOST
 POST = b"POST /increment HTTP/1.1\r\n" + HOST
+TWO_TYPES = b"Content-Type: text/plain\r\ncontent-type: application/json\r\n"
 NEXT = GET + b"\r\n"
 CHUNKS = POST + b"Transfer-Encoding: chunked\r\n\r\n"
 
@@ -38,6 +40,11 @@ def body(length, sent):
     return POST + b"Content-Length: " + length + b"\r\n\r\n" + sent
 
 
+def with_harmless_mistakes(sent):
+    """Give the first request an invalid Host, if it has a Host, and two content types."""
+    return re.sub(rb"HTTP/1\.[01]\r\n", rb"\g<0>" + TWO_TYPES, sent.replace(HOST, b"Host: :80\r\n", 1), count=1)
+
+
 # For each description, the bytes to send, and the expected status of each response.
 SERVED = {
     "empty lines before a request": (b"\r\n\r\n" + NEXT, 200),
@@ -51,7 +58,11 @@ SERVED = {
     "a webhook's own idempotency header": (header(b"I-Twilio-Idempotency-Token: a"), 200),
     "a misspelled key beside the key": (header(b"Idempotency_Key: a\r\nIdempotency-Key: a"), 200),
     "OPTIONS for the server as a whole": (line(b"OPTIONS * HTTP/1.1"), 200),
-    "an IPv6 address": (b"GET /increment HTTP/1.1\r\nHost: [::1]:80\r\n\r\n", 200),
+    **{
+        f"the Host {host}": (f"GET /increment HTTP/1.1\r\nhost: {host}\r\n\r\n".encode(), 200)
+        for host in ("[::1]:80", ":80", "outbound|8080||svc-counter", "a:0", "a:123456", "zähler", "[1.2]", "a%")
+    },
+    "two content types": (header(TWO_TYPES.rstrip()), 200),
     "non-ASCII characters in a value": (header("X-Name: é".encode()), 200),
     "a thousand headers": (GET + b"X-Many: a\r\n" * 1000 + b"\r\n", 200),
     "a body with GET": (GET + b"Content-Length: 4\r\n\r\nbody" + NEXT, 200, 200),
@@ -83,8 +94,6 @@ REFUSED = {
     "no version": (line(b"GET /increment"), 400),
     "a fragment, which would hide a parameter": (target(b"/increment?a=#&limit=0"), 400),
     "a folded header": (header(b"X-Folded: a\r\n b"), 400),
-    "two content types": (header(b"Content-Type: text/plain\r\nContent-Type: text/plain"), 400),
-    "a Host with a bar": (b"GET /increment HTTP/1.1\r\nHost: a|b\r\n\r\n", 400),
     "a token in a trailer": (CHUNKS + b"0\r\nAuthorization: Bearer a\r\n\r\n", 400),
     "a method alone": (line(b"GET"), 400),
     "the start of TLS": (b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n", 400),
@@ -100,6 +109,9 @@ REFUSED = {
     "a Host with a path": (b"GET /increment HTTP/1.1\r\nHost: a/b\r\n\r\n", 400),
     "space before the colon": (header(b"X-Spaced : a"), 400),
     "a bare CR in a value": (header(b"X-Cr: a\rb"), 400),
+    "a bare LF in a second content type": (header(b"Content-Type: a\r\nContent-Type: b\nContent-Length: 4"), 400),
+    "a folded second content type": (header(b"Content-Type: a\r\nContent-Type: b\r\n c"), 400),
+    "a bare LF in Host": (b"GET /increment HTTP/1.1\r\nHost: :80\nContent-Length: 4\r\n\r\n", 400),
     "a bare LF in a value": (header(b"X-Lf: a\nX-Other: b"), 400),
     "a target that is too long": (target(b"/" + b"a" * 20_000), 431),
     "too many headers": (GET + b"X-Many: a\r\n" * 2000 + b"\r\n", 431),
@@ -147,9 +159,25 @@ def connection(dependencies, stopping):
         for description, (sent, *answers) in (SERVED | REFUSED | AMBIGUOUS).items()
     ],
 )
-def test_odd_request_gets_expected_statuses(connection, replica, sent, answers):
+@pytest.mark.parametrize("has_harmless_mistakes", [False, True])
+def test_odd_request_gets_expected_statuses(connection, replica, sent, answers, has_harmless_mistakes):
+    if has_harmless_mistakes:
+        sent = with_harmless_mistakes(sent)
     assert list(statuses(connection, sent)) == answers
     assert replica.epoch_state.total_of("").value == (answers.count(200) if b"/increment" in sent else 0)
+
+
+@pytest.mark.parametrize("name", [b"Idempotency-Key", b"X-Idempotency-Key"])
+def test_key_that_connection_names_counts_once(connection, replica, name):
+    first, retry = (header(b"Connection: %s, %s\r\n%s: a" % (option, name, name)) for option in (b"Upgrade", b"close"))
+    assert list(statuses(connection, first + retry + NEXT)) == [200, 200]
+    assert replica.epoch_state.total_of("").value == 1
+
+
+def test_repeated_content_type_still_reveals_mistakes(connection):
+    form = b'--a\r\nContent-Disposition: form-data; name="by"\r\n\r\n5\r\n--a--\r\n'
+    types = b'Content-Type: multipart/form-data; boundary="a"\r\n' * 2
+    assert list(statuses(connection, POST + types + b"Content-Length: %d\r\n\r\n" % len(form) + form)) == [400]
 
 
 @pytest.mark.parametrize(

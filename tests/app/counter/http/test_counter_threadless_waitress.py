@@ -19,7 +19,7 @@ from counter.http.channel import Channel
 from counter.http.parser import Parser
 from counter.http.threadless_waitress import ThreadlessServer
 from counter.http.two_step_app import TwoStepApp
-from service import http_server
+from service import http_parser, http_server
 from service.sockets import listen
 from tests.app.counter.http.cpu_time import cpu_time
 from tests.app.counter.http.running_server import GET, close_waitress
@@ -38,7 +38,7 @@ OVERRIDES = {
     },
     ThreadlessServer: {"channel_class", "pull_trigger", "readable", "handle_accept"},
     Parser: {"received", "parse_header"},
-    http_server.RedactingParser: {"received"},
+    http_parser.BaseParser: {"received", "parse_header"},
     http_server._SingleRequestParser: {"connection_close"},
     http_server._Channel: {"parser_class", "handle_expt"},
     http_server.ListeningServer: {"accept"},
