@@ -1,7 +1,7 @@
 """The changes that `raise` would make, and their description for the prompt and for `--dry-run`."""
 
 from bisect import bisect
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from difflib import get_close_matches
 
 from cli.deployed.losses import MAX_LISTED, format_rows, format_total
@@ -34,46 +34,34 @@ class Plan:
         """Return the changes. Unless `is_complete` is set, they are limited to those that most likely are mistakes."""
         new = [name for name in self.jumps if name not in self.totals.by_name]
         existing = [name for name in self.jumps if name in self.totals.by_name]
-        lines = [*self._describe_new(new, is_complete), *self._describe_existing(existing, is_complete)]
+        by_lowercase = {name.lower(): name for name in self.totals.by_name} if new else {}
+        # A name that differs only in case is probably mistyped, so a long list must not hide it.
+        other_case = [name for name in new[MAX_LISTED:] if name.lower() in by_lowercase]
+        suspects = [*new[:MAX_LISTED], *other_case[:MAX_LISTED]]
+        similar = _similar_names(suspects, by_lowercase)  # the search is too slow for all names
+        lines = []
+        for heading, names, short_list in (
+            ("These counters don't exist, and will be created:", new, suspects),
+            ("These counters will be raised:", existing, existing[:MAX_LISTED]),
+        ):
+            if names:
+                lines += [heading, *self._describe_group(names, names if is_complete else short_list, similar)]
         if high_enough := len(self.highest.by_name) - len(self.jumps):
             lines.append(f"Counters that are high enough: {high_enough:,}.")
         if self.highest.without_number:
             lines.append(f"Names without a number, whose counters may be behind: {len(self.highest.without_number):,}.")
         return "\n".join(lines)
 
-    def _describe_new(self, names: Sequence[str], is_complete: bool) -> list[str]:
-        if not names:
-            return []
-        by_lowercase = {name.lower(): name for name in self.totals.by_name}
-        # A name that differs only in case is probably mistyped, so a long list must not hide it.
-        other_case = [name for name in names[MAX_LISTED:] if name.lower() in by_lowercase]
-        suspects = [*names[:MAX_LISTED], *other_case[:MAX_LISTED]]
-        similar = _similar_names(suspects, by_lowercase)  # the search is too slow for all names
-        listed = names if is_complete else suspects
-        rows = format_rows([(name, "new,", *self._next_number(name)) for name in listed])
-        return [
-            "These counters don't exist, and will be created:",
-            *(
-                f"{row} (similar to {similar[name]})" if name in similar else row
-                for name, row in zip(listed, rows, strict=True)
-            ),
-            *self._describe_omitted(names, listed),
-        ]
-
-    def _describe_existing(self, names: Sequence[str], is_complete: bool) -> list[str]:
-        if not names:
-            return []
-        listed = names if is_complete else names[:MAX_LISTED]
-        rows = [(name, f"{format_total(self.totals.of(name))} now,", *self._next_number(name)) for name in listed]
-        return ["These counters will be raised:", *format_rows(rows), *self._describe_omitted(names, listed)]
-
-    def _next_number(self, name: str) -> tuple[str, str]:
-        return "next number", f"{self.highest.by_name[name] + 1:,}"
-
-    def _describe_omitted(self, names: Sequence[str], listed: Sequence[str]) -> list[str]:
+    def _describe_group(self, names: Sequence[str], listed: Sequence[str], similar: Mapping[str, str]) -> Iterator[str]:
+        """Yield a line for each listed name, and one for all the other names."""
+        for name, row in zip(listed, format_rows([self._cells(name) for name in listed]), strict=True):
+            yield f"{row} (similar to {similar[name]})" if name in similar else row
         if jumps := [self.jumps[name] for name in {*names} - {*listed}]:
-            return [f"  and {len(jumps):,} more, which jump by at most {max(jumps):,}. --dry-run lists them all"]
-        return []
+            yield f"  and {len(jumps):,} more, which jump by at most {max(jumps):,}. --dry-run lists them all"
+
+    def _cells(self, name: str) -> tuple[str, str, str, str]:
+        current = f"{format_total(self.totals.of(name))} now," if name in self.totals.by_name else "new,"
+        return name, current, "next number", f"{self.highest.by_name[name] + 1:,}"
 
 
 def _similar_names(names: Sequence[str], by_lowercase: Mapping[str, str]) -> dict[str, str]:
