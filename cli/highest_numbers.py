@@ -38,7 +38,7 @@ _MAX_QUOTED = 120
 @dataclass
 class HighestNumbers:
     by_name: dict[str, int] = field(default_factory=dict)
-    without_number: set[str] = field(default_factory=set)  # the names that have no number in any line
+    without_number: set[str] = field(default_factory=set)  # the names that lack a number in at least one line
     skipped: list[str] = field(default_factory=list)  # a message for each line that is not empty, and has no number
 
 
@@ -107,7 +107,6 @@ def parse_file(content: bytes) -> HighestNumbers:
                 is_at_top = False
     if not highest.by_name:
         raise CommandError("no line has a counter's name and its highest number, such as: orders,449")
-    highest.without_number -= highest.by_name.keys()
     return highest
 
 

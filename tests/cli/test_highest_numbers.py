@@ -81,8 +81,9 @@ def test_skipped_lines_are_reported():
     ]
 
 
-def test_name_with_only_null_is_without_number():
-    assert parse_file(b"orders,NULL\norders,8\ninvoices,NULL\ninvoices,").without_number == {"invoices"}
+def test_name_with_any_null_is_without_number():
+    highest = parse_file(b"orders,NULL\norders,8\ninvoices,NULL\ninvoices,\ntickets,3")
+    assert (highest.without_number, highest.by_name) == ({"orders", "invoices"}, {"orders": 8, "tickets": 3})
 
 
 @pytest.mark.parametrize("text", ['"" 7', '"",7'])
