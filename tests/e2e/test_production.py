@@ -70,13 +70,16 @@ class Production:
         key = secrets.token_hex()
         return wait_for("an increment", lambda: self.post(counter, self.token, key)[1])
 
-    def confirm(self, command):
-        """Run a `ha-counter` command line at a terminal, answer any prompt with yes, and return all that it prints."""
+    def write_kubeconfig(self):
+        """Write a kubeconfig with the page's context `prod` into the checkout."""
         kubeconfig = yaml.safe_load(self.system.layout.kubeconfig.read_text())
         # The page's context needs a namespace only because the cluster also has the shared stack.
         context = kubeconfig["contexts"][0]["context"] | {"namespace": NAMESPACE}
         kubeconfig["contexts"].append({"name": "prod", "context": context})
         (self.checkout / "kubeconfig").write_text(json.dumps(kubeconfig))
+
+    def run_at_terminal(self, command):
+        """Run a `ha-counter` command line, answer any prompt with yes, and return all that it prints."""
         keyboard, terminal = pty.openpty()
         try:
             os.write(keyboard, b"y\n")
@@ -111,9 +114,10 @@ def garage(system, tmp_path):
 def production(system, stranger, garage, tmp_path):
     """Deploy the stack, which must give no warning. Afterwards, `make destroy` must keep the bucket."""
     production = Production(copy_of_checkout(tmp_path), system)
+    production.write_kubeconfig()
     heading = "3. Create a token for each client"
     printed = blocks(PAGE, heading)[0].partition("\n")[2].replace("TOKEN", r"(\w+)").replace("HASH", r"(\w+)")
-    production.token, token_hash = re.fullmatch(printed, production.confirm(command_in(heading))).groups()
+    production.token, token_hash = re.fullmatch(printed, production.run_at_terminal(command_in(heading))).groups()
     _, config, _ = blocks(PAGE, "4. Write the config")
     stack = yaml.safe_load(config.replace("HASH", token_hash))
     own_values = {
@@ -140,9 +144,9 @@ def production(system, stranger, garage, tmp_path):
 
 
 def test_production_steps_work_as_printed(production, garage, stranger):
-    print(status := production.confirm(command_in("5. Deploy")))
+    print(status := production.run_at_terminal(command_in("5. Deploy")))
     assert (status.startswith("All is well\n"), "\nBucket " in status) == (True, True)
-    production.confirm(command_in("6. Continue your old counts"))
+    production.run_at_terminal(command_in("6. Continue your old counts"))
     [checks] = blocks(PAGE, "7. Let clients in")
     assert production.curl_from(stranger, script(checks, URL=URL)).split() == re.findall(r"(?m)^\d+$", checks)
 
@@ -170,11 +174,11 @@ def test_runbook_raises_counters_after_lost_increments(production, garage, syste
     assert production.totals() == uploaded
 
     export(stored, query, production.checkout / "highest.csv")
-    output = production.confirm(command)
+    output = production.run_at_terminal(command)
     _, plan, result = console.split("...\n")
     assert plan.removesuffix("y\n") in output
     assert output.endswith(result)
-    assert production.confirm(command).endswith("0 raised, 3 already high enough\n")
+    assert production.run_at_terminal(command).endswith("0 raised, 3 already high enough\n")
     assert production.totals() == stored
     assert [production.increment(name) for name in stored] == [9, 121, 450]
 
