@@ -5,7 +5,7 @@ A replica raises them, because a compare-and-swap with etcdctl would starve whil
 
 import sys
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from pathlib import Path
 
 from cli.deployed import replicas
@@ -17,6 +17,7 @@ from cli.raise_plan import Plan
 from ha_counter.errors import CommandError
 from tools.confirmation import confirm
 from tools.steps import Steps
+from tools.streams import try_print
 
 # The number of counters in one request. They fit into one transaction, so they hardly delay the replica's clients.
 _BATCH_SIZE = 100
@@ -56,7 +57,7 @@ def raise_counters(deployment: Deployment, highest: HighestNumbers, yes: bool) -
         summary += f", {len(highest.without_number):,} without a number"
     if failures:
         raise CommandError(deployment.complete_commands("\n".join([*_describe_failures(failures), summary])))
-    print(summary)
+    _print_result(summary)
 
 
 def _read_plan(deployment: Deployment, highest: HighestNumbers) -> Plan:
@@ -81,19 +82,23 @@ def _raise_in_batches(deployment: Deployment, plan: Plan) -> tuple[list[str], di
                 failures |= answer["failures"]
     except CommandError as error:
         failures |= dict.fromkeys(names[first:], str(error))
-    finally:  # also after Ctrl-C, because another run no longer knows the earlier totals
-        _print_raised(raised, plan)
+    finally:  # also after Ctrl-C
+        if raised:
+            _print_result("\n".join(_describe_raised(name, plan) for name in raised))
     return raised, failures
 
 
-def _print_raised(names: Sequence[str], plan: Plan) -> None:
-    for name in names:
-        number = plan.highest.by_name[name]
-        if name in plan.totals.by_name:
-            print(f"raised {format_name(name)} from {format_total(plan.totals.of(name))} to {number:,}")
-        else:
-            print(f"created {format_name(name)} at {number:,}")
-    sys.stdout.flush()  # a process that Ctrl-C ends would drop its buffer
+def _print_result(text: str) -> None:
+    """Print to stdout, or to stderr if that fails, because no later run knows the earlier totals."""
+    if not try_print(text):
+        print(text, file=sys.stderr)
+
+
+def _describe_raised(name: str, plan: Plan) -> str:
+    number = plan.highest.by_name[name]
+    if name in plan.totals.by_name:
+        return f"raised {format_name(name)} from {format_total(plan.totals.of(name))} to {number:,}"
+    return f"created {format_name(name)} at {number:,}"
 
 
 def _describe_failures(failures: Mapping[str, str]) -> list[str]:

@@ -14,6 +14,7 @@ from cli.deployment import Deployment
 from ha_counter.errors import CommandError
 from tools import files
 from tools.steps import Steps
+from tools.streams import has_discarded_stdout
 
 
 def take(deployment: Deployment) -> None:
@@ -50,6 +51,9 @@ def export(deployment: Deployment, snapshot: str, file: str, overwrite: bool) ->
             for piece in commands.read_export(backup, exported):
                 digest.update(piece)
                 size += sink.write(piece)
+                sink.flush()
+                if is_piped and has_discarded_stdout():
+                    raise CommandError("the export is incomplete, because the reader of standard output has exited")
                 report(f"{size >> 20} of {exported['size'] >> 20} MiB")
             if digest.hexdigest() != exported["sha256"]:
                 raise CommandError(f"the copy is damaged: its sha256 is {digest.hexdigest()}, not {exported['sha256']}")

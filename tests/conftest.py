@@ -3,6 +3,7 @@
 import os
 import shlex
 import shutil
+import signal
 
 import pytest
 
@@ -52,3 +53,11 @@ def no_aws(monkeypatch):
             monkeypatch.setenv(name, server.url)
         yield
     assert server.requests == []
+
+
+@pytest.fixture
+def ctrl_c_enabled():
+    """Make SIGINT raise KeyboardInterrupt. A shell's background job ignores SIGINT, and its children inherit that."""
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    yield
+    signal.signal(signal.SIGINT, before)

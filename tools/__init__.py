@@ -6,8 +6,9 @@ the counter, except for the etcd binaries and the advice in error messages.
 
 import sys
 
-from tools import errors
+from tools import errors, streams
 
-# Install the hook here because every command imports this package first. The remaining imports take a second, and the
-# user may press Ctrl-C during them.
+# Install both here because every command imports this package first. The remaining imports take a second, and the user
+# may press Ctrl-C during them.
 sys.excepthook = errors.print_uncaught
+streams.ignore_broken_pipes()

@@ -2,11 +2,9 @@
 
 import errno
 import os
-import select
 import signal
 import sys
 from collections.abc import Callable
-from contextlib import suppress
 from types import TracebackType
 
 from ha_counter.errors import CommandError
@@ -33,12 +31,6 @@ def exit_on_interrupt(*_: object) -> None:
     signal.raise_signal(signal.SIGINT)
 
 
-def safe_print(text: str) -> None:
-    """Print text, ignoring write errors such as a closed pipe."""
-    with suppress(OSError):
-        print(text, flush=True)
-
-
 def exit_code(command: Callable[[], int | None]) -> int:
     """Run a command, and return its exit code.
 
@@ -48,12 +40,6 @@ def exit_code(command: Callable[[], int | None]) -> int:
         code = command() or 0
         sys.stdout.flush()
         return code
-    except BrokenPipeError:
-        if not _is_reader_gone():
-            raise
-        # Otherwise Python complains when it flushes stdout at exit.
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-        return 0
     except CommandError as error:
         message = str(error)
     except OSError as error:
@@ -62,11 +48,3 @@ def exit_code(command: Callable[[], int | None]) -> int:
         message = f"{error.filename or 'a file'}: {error.strerror}"
     print(f"error: {message}", file=sys.stderr)
     return 1
-
-
-def _is_reader_gone() -> bool:
-    """Whether stdout's reader has exited, as `head` does after enough lines. Any other broken pipe is an error."""
-    reader = select.poll()
-    reader.register(sys.stdout.fileno(), select.POLLOUT)
-    # Linux reports POLLERR, and macOS POLLHUP.
-    return any(event & (select.POLLERR | select.POLLHUP) for _, event in reader.poll(0))

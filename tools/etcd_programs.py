@@ -12,8 +12,8 @@ from service import versions
 from tools import go_compiler, go_module
 from tools.arguments import Parser
 from tools.commands import find_installed
-from tools.errors import safe_print
 from tools.go_module import GoModule, Progress
+from tools.streams import try_print
 
 # The oldest etcd version that supports all the flags that we start members with.
 MIN_VERSION = (3, 6)
@@ -23,7 +23,7 @@ PROGRAMS = ("etcd", "etcdctl", "etcdutl")
 
 
 def _print_state(state: str) -> None:
-    safe_print(f"building etcd: {state}")
+    try_print(f"building etcd: {state}")
 
 
 def ensure_etcd() -> Path:

@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from tools.errors import safe_print
+from tools.streams import try_print
 
 # Delay before restarting a program that has exited, in seconds.
 _BACKOFF = 0.5
@@ -49,7 +49,7 @@ class Program:
             if last_exit:
                 # Print in a thread, because printing blocks while nothing reads stdout, for example after Ctrl-S.
                 text = f"{last_exit}, and was restarted as process {process.pid}; its log: {self.log_file}"
-                asyncio.get_running_loop().run_in_executor(None, safe_print, text)
+                asyncio.get_running_loop().run_in_executor(None, try_print, text)
             try:
                 code = await process.wait()
             except asyncio.CancelledError:

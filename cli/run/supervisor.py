@@ -33,8 +33,8 @@ from ha_counter.source import SOURCE
 from member import command
 from member.addresses import member_name
 from tools import etcd_programs
-from tools.errors import safe_print
 from tools.ports import LOCALHOST, answers_ok, is_taken
+from tools.streams import try_print
 
 # Startup timeout, in seconds. It applies first to etcd, and then to each replica.
 START_TIMEOUT = 120.0
@@ -88,7 +88,7 @@ async def _serve_until_signal(listener: socket.socket, folder: Path, etcd: str, 
             for port in replica_ports:
                 await _wait_until(partial(answers_ok, f"http://{LOCALHOST}:{port + 2}/healthz"), "the counter", folder)
             address = f"{LOCALHOST}:{listener.getsockname()[1]}"
-            safe_print(_welcome(f"http://{address}", [*members, *replicas]))
+            try_print(_welcome(f"http://{address}", [*members, *replicas]))
             while await asyncio.to_thread(_reaches_replicas, address, replicas):
                 await asyncio.sleep(CHECK_INTERVAL)
             raise CommandError(PORT_TAKEN.format(address))

@@ -27,8 +27,8 @@ from tests.ops.engine.small_programs import run_isolated
 from tests.quick_runs import quick_runs  # noqa: F401
 from tests.time_limit import skip_after
 from tools import conda_forge, etcd_programs
-from tools.errors import safe_print
 from tools.kube.kube import Kube
+from tools.streams import try_print
 from tools.waiting import wait_for
 
 # Emptying a namespace takes too long for a test, so each stack gets its own namespace and its own node port.
@@ -47,7 +47,7 @@ def programs():
     if not conda_forge.runs_here():
         pytest.skip("Kubernetes' programs are for Linux on x86-64")
     etcd_programs.build()
-    return conda_forge.install(binaries.KUBERNETES, safe_print)
+    return conda_forge.install(binaries.KUBERNETES, try_print)
 
 
 @pytest.fixture(scope="module")

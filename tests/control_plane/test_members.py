@@ -13,7 +13,7 @@ from maintenance.patches import NEWEST_KUBERNETES
 from service.advice import add_flags
 from tests.control_plane.members import number_of
 from tools import go_module
-from tools.errors import safe_print
+from tools.streams import try_print
 from tools.waiting import wait_for
 
 
@@ -23,8 +23,7 @@ def stateful_set_controller(request):
         return None
     module = go_module.GoModule("newest-kubernetes", NEWEST_KUBERNETES, programs=(".",))
     return (
-        go_module.build(module, lambda state: safe_print(f"building its controller: {state}"))
-        / "statefulset-controller"
+        go_module.build(module, lambda state: try_print(f"building its controller: {state}")) / "statefulset-controller"
     )
 
 

@@ -1,6 +1,4 @@
 import errno
-import os
-import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -23,34 +21,11 @@ def test_unusable_file_is_reported_without_traceback(capsys, number, file):
     assert capsys.readouterr().err == f"error: {file or 'a file'}: why\n"
 
 
-def test_closed_stdout_is_not_an_error(tmp_path):
-    program = "from tools.errors import exit_code\nexit_code(lambda: print('line\\n' * 100_000) or 0)"
-    command = f'{sys.executable} -c "$PROGRAM" | head -1'
-    environment = {"PATH": os.environ["PATH"], "PROGRAM": program}
-    result = subprocess.run(
-        ["bash", "-o", "pipefail", "-c", command],
-        env=environment,
-        cwd=tmp_path,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    assert (result.returncode, result.stdout, result.stderr) == (0, "line\n", "")
-
-
 @pytest.mark.parametrize("number", [errno.EPIPE, errno.EBADF])
 def test_other_os_errors_are_raised(number):
     """This includes EPIPE from a broken network connection, as opposed to a closed stdout."""
     with pytest.raises(OSError, match="why"):
         exit_code_after(OSError(number, "why"))
-
-
-@pytest.fixture
-def ctrl_c_enabled():
-    """Make SIGINT raise KeyboardInterrupt. A shell's background job ignores SIGINT, and its children inherit that."""
-    before = signal.signal(signal.SIGINT, signal.default_int_handler)
-    yield
-    signal.signal(signal.SIGINT, before)
 
 
 # Programs that send themselves SIGINT:
