@@ -274,6 +274,9 @@ class Backup:
                     next_snapshot, failed_reason = time.monotonic() + self._settings.snapshot_interval, ""
             if time.monotonic() >= next_cleanup:
                 self._attempt("retention", self._clean_up)
+                # Measure even if the cleanup has failed, because that is when the volume fills up.
+                with suppress(OSError):  # the snapshots and the journal then fail, too, and report it
+                    self._measure_volume()
                 next_cleanup = time.monotonic() + CLEANUP_INTERVAL
             self._verify_next()
 
@@ -318,7 +321,7 @@ class Backup:
             _log.warning("can't use snapshot %s: %s", name, reason)
 
     def _clean_up(self) -> None:
-        """Delete old snapshots and journal files, and update the volume usage metrics."""
+        """Delete old snapshots and journal files."""
         with self._write_lock:
             self._snapshots.reload()
             for name in self._snapshots.remove_old():
@@ -330,6 +333,8 @@ class Backup:
         cluster = self._journal.cluster
         if cluster and (revisions := self._snapshots.revisions_of(cluster)):
             self._metrics.log_bytes.set(self._journal.remove_old(cluster, revisions[-_SNAPSHOTS_WITH_JOURNAL:][0]))
+
+    def _measure_volume(self) -> None:
         volume = shutil.disk_usage(self._settings.snapshots_dir)
         self._metrics.volume_size.set(volume.total)
         self._metrics.volume_free.set(volume.free)

@@ -99,9 +99,9 @@ def start(store, tmp_path, clock, monkeypatch):
     )
     with ExitStack() as stack:
 
-        def run():
+        def run(metrics=None):
             stack.close()  # stop the previously started service
-            client = TestClient(create_app(stack.enter_context(closing(Backup(settings, Metrics())))))
+            client = TestClient(create_app(stack.enter_context(closing(Backup(settings, metrics or Metrics())))))
             wait_until(lambda: journal_status(client))
             return client
 
@@ -160,6 +160,17 @@ def test_failed_scheduled_snapshot_is_retried_after_a_minute(client, clock, monk
         member_snapshot.download.assert_called_once()
     clock.advance(60)
     wait_until(lambda: snapshot_reasons(client) == ["epoch", "schedule"])
+
+
+def test_volume_is_measured_although_cleanup_fails(start, clock, monkeypatch):
+    monkeypatch.setattr("backup.snapshots.Snapshots.remove_old", Mock(side_effect=PermissionError("read-only file")))
+    client = start(metrics := Metrics())
+    wait_until(lambda: snapshot_reasons(client))
+    for free in (90, 10):
+        monkeypatch.setattr("shutil.disk_usage", Mock(return_value=SimpleNamespace(total=100, free=free)))
+        clock.advance(60)
+        wait_until(lambda free=free: metrics.registry.get_sample_value("backup_volume_free_bytes") == free)
+    assert metrics.registry.get_sample_value("backup_failures_total", {"what": "retention"}) == 1
 
 
 def test_failed_first_snapshot_is_retried_after_a_minute(start, clock, monkeypatch, wait_for_passes):
