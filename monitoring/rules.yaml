@@ -166,7 +166,7 @@ groups:
           and on (cluster, namespace)
           group by (cluster, namespace) (up{app_kubernetes_io_part_of="ha-counter"})
           unless on (cluster, namespace) (
-            max by (cluster, namespace) (controller_has_quorum) == 0
+            max by (cluster, namespace) (controller_epoch) == 0
             and max by (cluster, namespace) (max_over_time(controller_epoch[1d])) == 0
           )
         for: 2m
@@ -304,12 +304,28 @@ groups:
         annotations:
           summary: The controller in {{ $labels.namespace }} can't make decisions, so no member is replaced.
           runbook: docs/alerts.md#controllerdecidesnothing
+      # The upgrade of a control plane can take the Kubernetes API away for minutes, so this pages only after 15: the
+      # window's five, and ten more. A new controller's rate is 0 at once, so the offset gives it the first five, too.
+      - alert: ControllerDecidesNothing
+        expr: |-
+          sum by (cluster, namespace) (rate(controller_decisions_total[5m])) == 0
+          and sum by (cluster, namespace) (last_over_time(controller_decisions_total[5m] offset 5m))
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            The controller in {{ $labels.namespace }} has decided nothing for 15 minutes, so no member is replaced, and
+            the members' state is unknown.
+          runbook: docs/alerts.md#controllerdecidesnothing
 
       # A pod that has just started reports epoch 0, so the recording rule filters out that value.
       - record: namespace:epoch:max
         expr: max by (cluster, namespace) (controller_epoch > 0)
+      # If a new controller can't decide for over an hour, the earlier epoch is no longer in the first window.
       - alert: CountRestored
-        expr: namespace:epoch:max > min_over_time(namespace:epoch:max[1h])
+        expr: |-
+          namespace:epoch:max > min_over_time(namespace:epoch:max[1h])
+          or namespace:epoch:max > last_over_time(namespace:epoch:max[1d] offset 1h)
         labels: {severity: warning}
         annotations:
           summary: The count in {{ $labels.namespace }} was restored, and etcd is now in epoch {{ $value }}.

@@ -514,17 +514,71 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="ControllerWaits"}', value: 1}
-  - name: ControllerDecidesNothing
+  - name: "ControllerDecidesNothing: warns at first, and pages 15 minutes after the last decision"
     interval: 1m
     input_series:
       - *watched
-      - {series: 'controller_decisions_total{namespace="n", row="all_well"}', values: 0+120x10 1200x20}
+      - {series: 'controller_decisions_total{namespace="n", row="all_well"}', values: 0+120x10 1200x19 1320+120x10}
     promql_expr_test:
       - {eval_time: 10m, expr: *firing, exp_samples: []}
       - eval_time: 20m
         expr: *firing
-        exp_samples:
-          - {labels: '{alertname="ControllerDecidesNothing"}', value: 1}
+        exp_samples: &decides_nothing [{labels: '{alertname="ControllerDecidesNothing"}', value: 1}]
+      - eval_time: 23m
+        expr: &paged 'group by (alertname) (last_over_time(ALERTS{alertstate="firing", severity="critical"}[1d]))'
+        exp_samples: []
+      - {eval_time: 25m, expr: *paged, exp_samples: *decides_nothing}
+      - {eval_time: 31m, expr: *firing, exp_samples: []}
+  - name: an API outage of ten minutes pages nobody, even if a member was down when it began
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'controller_decisions_total{namespace="n", row="all_well"}', values: 0+120x10 1200x10 1320+120x20}
+      - {series: 'controller_has_quorum{namespace="n"}', values: 1x11 stale _x9 1x20}
+      - {series: 'controller_members_wanted{namespace="n"}', values: 3x11 stale _x9 3x20}
+      - {series: 'controller_members_voting{namespace="n"}', values: 3x10 2 stale _x9 3x20}
+    promql_expr_test:
+      - {eval_time: 21m, expr: *firing, exp_samples: *decides_nothing}
+      - {eval_time: 40m, expr: *paged, exp_samples: []}
+  - name: a first deployment pages nobody, even if the API is away before and after its first decisions
+    interval: 1m
+    input_series:
+      - *watched
+      - {<<: *waiting_members, values: _x10 0x26 1x10}
+      - {<<: *no_epoch, values: _x10 0x26 1x10}
+      - {<<: *no_quorum, values: _x22 0x2 stale _x9 0x1 1x10}
+      - {series: 'controller_decisions_total{namespace="new", pod="b", row="all_well"}', values: _x10 0x26 20+20x10}
+      - series: controller_decisions_total{namespace="new", pod="b", row="restore"}
+        values: _x22 100+100x2 300x9 400+100x1 500x10
+    promql_expr_test:
+      - {eval_time: 47m, expr: *paged, exp_samples: []}
+  - name: "ControllerDecidesNothing: pages for a controller that has never decided"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'controller_decisions_total{namespace="n", row="all_well"}', values: _x10 0x20}
+    promql_expr_test:
+      - {eval_time: 24m, expr: *paged, exp_samples: []}
+      - {eval_time: 25m, expr: *paged, exp_samples: *decides_nothing}
+  - name: "ControllerDecidesNothing: a restart of the controller does not delay the page"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'controller_decisions_total{namespace="n", pod="a", row="all_well"}', values: 0+120x10 1200x6 stale}
+      - {series: 'controller_decisions_total{namespace="n", pod="b", row="all_well"}', values: _x19 0x20}
+    promql_expr_test:
+      - {eval_time: 25m, expr: *paged, exp_samples: *decides_nothing}
+  - name: "CountRestored: fires for an hour, after a new controller could not decide for three hours"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'controller_epoch{namespace="n", pod="a"}', values: 3x30 stale}
+      - {series: 'controller_epoch{namespace="n", pod="b"}', values: _x31 0x179 4x90}
+    promql_expr_test:
+      - {eval_time: 210m, expr: *firing, exp_samples: []}
+      - {eval_time: 211m, expr: *firing, exp_samples: &restored [{labels: '{alertname="CountRestored"}', value: 1}]}
+      - {eval_time: 270m, expr: *firing, exp_samples: *restored}
+      - {eval_time: 272m, expr: *firing, exp_samples: []}
   - name: "CountRestored: does not fire for a new controller, which does not know the epoch at first"
     interval: 1m
     input_series:

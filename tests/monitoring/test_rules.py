@@ -31,8 +31,10 @@ def rules():
     return [rule for group in yaml.safe_load(RULES.read_text())["groups"] for rule in group["rules"]]
 
 
-ALERTS = {rule["alert"]: rule for rule in rules() if "alert" in rule}
-CRITICAL = {name: alert for name, alert in ALERTS.items() if alert["labels"]["severity"] == "critical"}
+# An alert with two severities has two rules.
+ALERT_RULES = [(rule["alert"], rule) for rule in rules() if "alert" in rule]
+ALERTS = dict(ALERT_RULES)
+CRITICAL = {name: alert for name, alert in ALERT_RULES if alert["labels"]["severity"] == "critical"}
 
 
 @needs_promtool
@@ -164,7 +166,7 @@ def test_every_alert_has_firing_test():
 
 
 def test_every_alert_has_severity_and_runbook():
-    for name, alert in ALERTS.items():
+    for name, alert in ALERT_RULES:
         assert alert["labels"]["severity"] in ("critical", "warning"), name
         assert alert["annotations"]["summary"].endswith("."), name
         assert alert["annotations"]["runbook"] == f"docs/alerts.md#{name.lower()}"
@@ -172,7 +174,7 @@ def test_every_alert_has_severity_and_runbook():
 
 
 def test_summaries_use_only_known_labels():
-    for name, alert in ALERTS.items():
+    for name, alert in ALERT_RULES:
         grouped = re.findall(r"\bby \(([\w, ]+)\)", alert["expr"])
         known = set(", ".join(grouped).split(", ")) if grouped else {"namespace", "pod"}
         assert set(re.findall(r"\$labels\.(\w+)", alert["annotations"]["summary"])) <= known, name

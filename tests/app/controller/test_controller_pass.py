@@ -1,7 +1,8 @@
 """Single passes of the controller: the order of its steps, and when it skips some."""
 
 from dataclasses import replace
-from unittest.mock import Mock
+from types import SimpleNamespace
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -11,7 +12,7 @@ from controller.facts import BackupFacts, Claim, KubernetesFacts, ListedMember, 
 from controller.kubernetes_api import UnavailableError
 from controller.members import MemberAnswers
 from controller.metrics import Metrics
-from controller.record import Record
+from controller.record import Record, RecordError
 from controller.waiting_members import WaitingMembers
 from member.messages import DataVersion, Join, Report
 
@@ -228,3 +229,47 @@ def test_nospace_alarm_hides_no_other_problem(cluster, changes, expected):
     controller, _ = make_controller(cluster)
     controller.reconcile_once()
     assert controller.status["lacks_only_space"] is expected
+
+
+HEALTH_GAUGES = {"members_wanted", "members_voting", "has_quorum", "all_well"}
+DATABASE_GAUGES = {"etcd_alarms", *(f"etcd_database_{name}_bytes" for name in ("file", "in_use", "quota"))}
+
+
+@pytest.fixture
+def gauges_after_pass(cluster, clock):
+    """Return a function that lets some seconds go by, runs one pass, and returns the values of the gauges by name."""
+    sizes = SimpleNamespace(file=2, in_use=1, quota=100)
+    cluster.quorum = replace(QUORUM, listed_members=tuple(replace(each, sizes=sizes) for each in QUORUM.listed_members))
+    metrics, waiting_members = Metrics(clock), AskingMembers({})
+    waiting_members.wait_for_report = Mock()
+    controller = Controller("me", cluster, cluster, lambda _: None, waiting_members, metrics)
+
+    def run(seconds):
+        clock.advance(seconds)
+        controller.run(Mock(wait=Mock(side_effect=[False, True])))
+        samples = [each for metric in metrics.registry.collect() if metric.type == "gauge" for each in metric.samples]
+        return {sample.name.removeprefix("controller_"): sample.value for sample in samples}
+
+    return run
+
+
+@pytest.mark.parametrize("error", [UnavailableError("403 Forbidden"), RecordError("not JSON")])
+def test_gauges_expire_only_if_passes_keep_failing(cluster, gauges_after_pass, error):
+    healthy = gauges_after_pass(0)
+    assert healthy.keys() == {"epoch", *HEALTH_GAUGES, *DATABASE_GAUGES}
+    with patch.object(cluster, "read_record", side_effect=error):
+        assert gauges_after_pass(30) == healthy
+        assert gauges_after_pass(15) == {"epoch": QUORUM.epoch}
+    assert gauges_after_pass(1) == healthy
+
+
+def test_new_controller_claims_nothing_before_deciding(cluster, gauges_after_pass):
+    cluster.read_record = Mock(side_effect=UnavailableError("no answer"))
+    assert gauges_after_pass(0) == {"epoch": 0}
+
+
+def test_database_gauges_expire_without_a_quorum(cluster, gauges_after_pass):
+    gauges_after_pass(0)
+    cluster.cluster_ids, cluster.quorum = {}, None
+    assert gauges_after_pass(30).keys() >= DATABASE_GAUGES
+    assert gauges_after_pass(15).keys() == {"epoch", *HEALTH_GAUGES}
