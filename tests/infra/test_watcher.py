@@ -11,6 +11,7 @@ from tests.tools.in_memory_kube import InMemoryKube
 from tests.waiting import wait_until
 
 NAMESPACE = "ha-counter"
+MEMBERS_SPEC = {"replicas": 2, "selector": {"matchLabels": PART_OF}}
 CRASHED = {"state": {"waiting": {}}, "lastState": {"terminated": {"reason": "OOMKilled", "exitCode": 137}}}
 
 
@@ -20,9 +21,10 @@ class StuckCluster(InMemoryKube):
     def __init__(self):
         super().__init__()
         self.polls = 0
+        self.is_urgent = True
         self.buckets = []  # the backup service's successive bucket reports. The last one is reused
         self.add("Deployment", "counter-deployment", spec={"replicas": 0})
-        self.add("StatefulSet", "etcd", spec={"replicas": 2, "selector": {"matchLabels": PART_OF}})
+        self.add("StatefulSet", "etcd", spec=MEMBERS_SPEC)
         self.add("Pod", "etcd-0")
 
     def add(self, kind, name, **fields):
@@ -39,7 +41,7 @@ class StuckCluster(InMemoryKube):
             return {"offsite": {"age": None, "problem": None, "read_only": False, "is_readable": True, **bucket}}
         assert path == f"/api/v1/namespaces/{NAMESPACE}/services/etcd-controller:8082/proxy/status"
         self.polls += 1
-        return {"says": "the bucket may have a count", "urgent": True}
+        return {"says": "the bucket may have a count", "urgent": self.is_urgent}
 
 
 @pytest.fixture
@@ -93,6 +95,31 @@ def test_brief_problem_causes_no_warning(cluster, warnings_of_up, monkeypatch):
     cluster.add_event("FailedScheduling", "pod has unbound immediate PersistentVolumeClaims")
 
     assert warnings_of_up() == []
+
+
+@pytest.mark.parametrize(
+    ("warning", "ready_members", "is_resolved"),
+    [("controller", 2, True), ("pod", 2, True), ("pod", 1, False), (None, 2, False)],
+)
+def test_last_message_says_whether_warning_is_resolved(cluster, monkeypatch, warning, ready_members, is_resolved):
+    messages, make = [], program_run._Cluster.make
+    cluster.is_urgent = warning == "controller"
+    if warning == "pod":
+        cluster.add_event("FailedAttachVolume", "Multi-Attach error")
+
+    def make_members_ready(self, resource):
+        if (resource.type, resource.name) == ("kubernetes:apps/v1:StatefulSet", "etcd"):
+            wait_until(lambda: cluster.polls >= 5)
+            status = {"observedGeneration": 1, "replicas": 2, "updatedReplicas": 2, "readyReplicas": ready_members}
+            cluster.add("StatefulSet", "etcd", spec=MEMBERS_SPEC, status=status)
+        return make(self, resource)
+
+    monkeypatch.setattr(program_run._Cluster, "make", make_members_ready)
+    for level in ("warn", "info"):
+        monkeypatch.setattr(pulumi.log, level, lambda text, *_: messages.append(text))
+    program_run.run_program(dev_config())
+
+    assert [text.startswith("Resolved: ") for text in messages] == [False] * bool(warning) + [True] * is_resolved
 
 
 @pytest.fixture

@@ -19,7 +19,7 @@ from ha_counter.config.settings import Settings
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Cluster, Object
 from ha_counter.kube.kubeconfig import command_flags
-from ha_counter.kube.objects import PART_OF_SELECTOR, named, selector_of
+from ha_counter.kube.objects import PART_OF_SELECTOR, named, selector_of, stateful_set
 from ha_counter.names import PORTS, Workload
 
 # Polling interval, in seconds.
@@ -34,6 +34,9 @@ _QUICK_INTERVAL = 0.5
 # Failed probes are not reported, because they are normal while pods start or wait for other pods.
 _FAILED_PROBE = re.compile(r"\S+: (Readiness|Startup) probe ")
 
+# The first words of the warnings that quote the controller, and of those about a member's pod.
+_ABOUT_MEMBERS = ("The members are not ready yet.", f"{Workload.ETCD} is not ready yet.")
+
 
 async def watch(
     settings: Settings,
@@ -43,7 +46,7 @@ async def watch(
     replicas: apps.Deployment,
 ) -> None:
     """Warn about persistent problems until Pulumi has deployed the replicas. Then wait for the old replicas to
-    terminate, and warn if the backup service can't use its bucket.
+    terminate, say whether the members have recovered, and warn if the backup service can't use its bucket.
 
     Raises pulumi.RunError if the replicas or a StatefulSet exist only in the stack's state.
     """
@@ -67,6 +70,10 @@ async def watch(
         await asyncio.to_thread(watcher.require_workloads)
         for warning in await asyncio.to_thread(watcher.wait_for_old_replicas):
             pulumi.log.warn(warning)
+    with suppress(CommandError):
+        # Pulumi repeats all warnings at its end, and their advice, such as `restore --empty`, may now do harm.
+        if await asyncio.to_thread(watcher.have_members_recovered):
+            pulumi.log.info("Resolved: all members are ready now. Ignore the warnings about them, and their commands.")
     if await pulumi.Output.from_input(settings["offsite_url"]).future():
         with suppress(CommandError):  # the user may lack the permission `services/proxy`
             if problem := await asyncio.to_thread(watcher.lasting_bucket_problem):
@@ -81,6 +88,7 @@ class _Watcher:
         self._namespace = namespace
         self._first_seen: dict[str, float] = {}  # keyed by the subject of each current problem
         self._reported: set[str] = set()
+        self._has_warned_about_members = False
 
     @cached_property
     def _cluster(self) -> Cluster:
@@ -93,7 +101,17 @@ class _Watcher:
         self._first_seen = {subject: self._first_seen.get(subject, now) for subject in problems}
         lasting = {subject for subject, since in self._first_seen.items() if now - since >= MIN_PROBLEM_DURATION}
         new, self._reported = lasting - self._reported, lasting
-        return [problems[subject] for subject in sorted(new)]
+        warnings = [problems[subject] for subject in sorted(new)]
+        self._has_warned_about_members |= any(warning.startswith(_ABOUT_MEMBERS) for warning in warnings)
+        return warnings
+
+    def have_members_recovered(self) -> bool:
+        """Return whether there was a warning about the members, and all of them are ready now. Raises CommandError.
+
+        The run's success does not show that, because Pulumi does not wait for a StatefulSet that it has not changed.
+        """
+        members = self._has_warned_about_members and self._cluster.get(stateful_set(self._namespace))
+        return bool(members and rollouts.is_rolled_out(members))
 
     def require_workloads(self) -> None:
         """Raise pulumi.RunError if the cluster lacks the counter's Deployment or a StatefulSet, and CommandError."""
