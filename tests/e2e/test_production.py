@@ -2,8 +2,6 @@
 
 import csv
 import json
-import os
-import pty
 import re
 import secrets
 import sqlite3
@@ -19,6 +17,7 @@ import yaml
 from chaos import processes
 from chaos.system import System
 from local.garage import REGION, running_garage
+from tests import shell
 from tests.docs.pages import ROOT, RUNBOOK, blocks, script
 from tests.e2e.commands import CONNECT, copy_of_checkout, run, wait_for_upload
 from tools.waiting import wait_for
@@ -80,14 +79,8 @@ class Production:
 
     def run_at_terminal(self, command):
         """Run a `ha-counter` command line, answer any prompt with yes, and return all that it prints."""
-        keyboard, terminal = pty.openpty()
-        try:
-            os.write(keyboard, b"y\n")
-            script = f'ha-counter() {{ "{sys.executable}" -m cli "$@"; }}; {command} < {os.ttyname(terminal)}'
-            return run(["bash", "-c", script], self.checkout, KUBECONFIG="kubeconfig")
-        finally:
-            os.close(keyboard)
-            os.close(terminal)
+        function = f'ha-counter() {{ "{sys.executable}" -m cli "$@"; }}'
+        return shell.run_at_terminal(f"{function}; {command}", self.checkout, KUBECONFIG="kubeconfig")
 
     def curl_from(self, pod, commands):
         """Run `curl` commands in a pod's network, and return what they print. The pod's image has no curl."""
@@ -146,8 +139,10 @@ def production(system, stranger, garage, tmp_path):
 def test_production_steps_work_as_printed(production, garage, stranger):
     print(status := production.run_at_terminal(command_in("5. Deploy")))
     assert (status.startswith("All is well\n"), "\nBucket " in status) == (True, True)
-    production.run_at_terminal(command_in("6. Continue your old counts"))
-    [checks] = blocks(PAGE, "7. Let clients in")
+    production.run_at_terminal(command_in("7. Keep the state, and rehearse the recovery"))
+    production.run_at_terminal(command_in("8. Continue your old counts"))
+    assert production.totals() == {"orders": 41999, "recovery-check": 7}
+    [checks] = blocks(PAGE, "9. Let clients in")
     assert production.curl_from(stranger, script(checks, URL=URL)).split() == re.findall(r"(?m)^\d+$", checks)
 
     refused = [("orders", production.token), ("tickets", production.token), ("orders", WRONG_TOKEN)]
@@ -176,7 +171,7 @@ def test_runbook_raises_counters_after_lost_increments(production, garage, syste
     export(stored, query, production.checkout / "highest.csv")
     output = production.run_at_terminal(command)
     _, plan, result = console.split("...\n")
-    assert plan.removesuffix("y\n") in output
+    assert plan in output
     assert output.endswith(result)
     assert production.run_at_terminal(command).endswith("0 raised, 3 already high enough\n")
     assert production.totals() == stored

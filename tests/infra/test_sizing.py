@@ -1,15 +1,18 @@
 """Warnings and timeouts that follow from the configured sizes."""
 
 import re
+from collections import Counter
 
 import pulumi
 import pytest
 import yaml
 
-from ha_counter.config.quantities import in_bytes
+from ha_counter.config.quantities import in_bytes, parse_quantity
 from ha_counter.config.sizing import database_capacity
+from ops import render, stack_config
+from ops.engine.listing import list_resources
 from tests.docs.capacity_rule import bytes_per_entry, extra_retention, planned_bytes
-from tests.docs.pages import ROOT
+from tests.docs.pages import ROOT, blocks
 from tests.infra.configs import dev_config
 from tests.infra.program_run import run_program
 
@@ -108,3 +111,33 @@ def test_large_member_can_catch_up_between_checks():
     """With ten million keys, one check has stalled a restarted member for 293 s."""
     assert hash_check_interval(LARGE) > 3 * 293
     assert hash_check_interval({}) == 60
+
+
+def requested_by(settings):
+    """Return the CPUs, the GiB of memory and the GiB of volumes that a config's manifests request."""
+    totals = Counter()
+    for item in yaml.safe_load_all(render.as_stream(list_resources(stack_config.load("dev", settings)))):
+        if item["kind"] in ("Deployment", "StatefulSet"):
+            spec = item["spec"]
+            claims = [claim["spec"] for claim in spec.get("volumeClaimTemplates", [])]
+            parts = [*spec["template"]["spec"]["containers"], *claims] * spec["replicas"]
+        else:
+            parts = [item["spec"]] if item["kind"] == "PersistentVolumeClaim" else []
+        for part in parts:
+            totals.update({name: parse_quantity(size) for name, size in part["resources"]["requests"].items()})
+    return totals["cpu"], totals["memory"] / 2**30, totals["storage"] / 2**30
+
+
+def test_production_page_states_what_its_config_requests():
+    page = ROOT / "docs/production.md"
+    config = yaml.safe_load(blocks(page, "4. Write the config")[1])["config"]
+    settings = {key.partition(":")[2]: value for key, value in config.items() if isinstance(value, str)}
+    cpus, memory, volumes = requested_by(settings | {"offsiteAccessKeyId": "me", "offsiteSecretAccessKey": "sesame"})
+
+    assert f"{cpus:.2f} CPUs, {memory:.1f} GiB of memory, and {volumes:.0f} GiB of volumes" in page.read_text()
+
+
+def test_requirements_state_what_the_defaults_request():
+    cpus, memory, _ = requested_by({})
+
+    assert f"{cpus:.2f} CPUs, {memory:.1f} GiB of memory" in (ROOT / "docs/operations.md").read_text()
