@@ -158,7 +158,8 @@ class PulumiCli:
         raise CommandError(
             f"stack {self.config.stack} was created with the Pulumi CLI, and {reason}. Set the backend and "
             "passphrase that you used for `pulumi stack init`, and run the command again:\n"
-            f"  export PULUMI_BACKEND_URL={shlex.quote(backend)} PULUMI_CONFIG_PASSPHRASE=...\n"
+            f"  export PULUMI_BACKEND_URL={shlex.quote(backend)}\n"
+            "  printf 'Passphrase: '; IFS= read -rs PULUMI_CONFIG_PASSPHRASE; export PULUMI_CONFIG_PASSPHRASE; echo\n"
             f"`pulumi whoami --verbose` shows the backend. If {self._stack_file_name} is only a copy of another "
             "stack's file, delete its `encryptionsalt` and its encrypted values instead"
         )

@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -20,10 +21,12 @@ from ops.target import local_target
 from tests.docs.pages import ROOT, RUNBOOK, script, steps
 from tests.e2e.commands import CHECKOUT, copy_of_checkout, run, wait_for_upload
 from tests.e2e.conftest import CLUSTER
+from tests.shell import PASSPHRASE, run_at_terminal
 from tools.waiting import wait_for
 
 OLD, NEW = CLUSTER, f"{CLUSTER}-new"
 STACK, NAMESPACE, PORT = "prod", "recovery", 30290
+PLACEHOLDERS = {"STACK": STACK, "NAMESPACE": NAMESPACE, "OLD": OLD, "NEW": NEW}
 
 needs_pulumi_cli = pytest.mark.skipif(
     pulumi_cli.path() is None, reason="there is no `pulumi` on PATH; `make pulumi-cli` installs it"
@@ -56,16 +59,23 @@ class Operator:
 
     def run(self, commands):
         """Return what the commands print. The test fails if one of them does."""
-        output = run(["bash", "-e", "-o", "pipefail", "-c", commands], self.checkout, **self.environment)
+        output = run_at_terminal(f"set -e -o pipefail\n{commands}", self.checkout, **self.environment)
         print(commands, output, sep="\n")
         return output
+
+    def run_own(self, commands):
+        """Run `pulumi` commands that are not in the runbook. They get the passphrase without a prompt."""
+        return self.run(f"export PULUMI_CONFIG_PASSPHRASE={shlex.quote(PASSPHRASE)}; {commands}")
+
+    def forget_and_follow(self, heading, *numbers):
+        """Forget the deployment, and run some steps under a heading in the same shell."""
+        forget, others = steps(RUNBOOK, "Forget a deployment"), steps(RUNBOOK, heading)
+        return self.run(script(forget[1], forget[3], *(others[number] for number in numbers), **PLACEHOLDERS))
 
     def follow(self, heading, *numbers, page=RUNBOOK, **placeholders):
         """Run the commands of some steps under a heading."""
         texts = [steps(page, heading)[number] for number in numbers]
-        return self.run(
-            script(*texts, **{"STACK": STACK, "NAMESPACE": NAMESPACE, "OLD": OLD, "NEW": NEW} | placeholders)
-        )
+        return self.run(script(*texts, **PLACEHOLDERS | placeholders))
 
     def make_up(self, context):
         self.run(f"make up STACK={STACK} CONTEXT={context} ENGINE=local")
@@ -94,8 +104,7 @@ def operator(system, images, tmp_path):
         "KUBECONFIG": str(write_kubeconfig(tmp_path / "kubeconfig")),
         "XDG_STATE_HOME": str(tmp_path / "state"),
         "PULUMI_BACKEND_URL": (tmp_path / "backend").as_uri(),
-        "PULUMI_CONFIG_PASSPHRASE": "of the user",
-        "PULUMI_SKIP_CONFIRMATIONS": "true",
+        "PULUMI_SKIP_CONFIRMATIONS": "true",  # instead of choosing `yes` in each menu
         **dict.fromkeys(("NO_PROXY", "no_proxy"), ",".join(str(find_layout(name).network) for name in (OLD, NEW))),
     }
     with running_garage(tmp_path / "garage", str(system.layout.gateway)) as garage:
@@ -218,21 +227,17 @@ def test_snapshots_of_a_rehearsal_are_cleaned_up(operator):
 @pytest.mark.parametrize("volume", ["claim", "server"])
 def test_stack_fails_over_and_back_with_pulumi(operator, volume):
     """With a claim, backup usually starts before the members, which then wait. With the NFS server, it starts later."""
-    operator.run(f"pulumi stack init {STACK} && pulumi config set snapshotVolume {volume} && pulumi up")
+    operator.run_own(f"pulumi stack init {STACK} && pulumi config set snapshotVolume {volume} && pulumi up")
     count_before_failover()
-    assert '"The cluster is gone"' in operator.run(f"pulumi config set context {NEW} && ! pulumi up")
-    operator.follow("Forget a deployment", 1, 3)
-    assert "orders" in operator.follow("The cluster is gone", 4, 7)
+    assert '"The cluster is gone"' in operator.run_own(f"pulumi config set context {NEW} && ! pulumi up")
+    assert "orders" in operator.forget_and_follow("The cluster is gone", 4, 7)
     count_in_both_clusters()
 
     operator.remove(OLD)
-    operator.follow("Forget a deployment", 1, 3)
     with ThreadPoolExecutor() as threads:
-        up = threads.submit(
-            operator.run, f"({script(steps(RUNBOOK, 'Fail back')[2], STACK=STACK, OLD=OLD)}) | tee up.log"
-        )
-        log = operator.checkout / "up.log"
-        wait_for("the warning", lambda: up.done() or (log.exists() and "has gone on without them" in log.read_text()))
+        up = threads.submit(operator.forget_and_follow, "Fail back", 2)
+        status = f"ha-counter status --context {OLD} --namespace {NAMESPACE} || true"
+        wait_for("the message", lambda: up.done() or "has gone on without them" in operator.run(status))
         if up.done():
             assert "warning: The copy in the bucket is not being updated: another deployment" in up.result()
         else:
@@ -249,7 +254,7 @@ def test_stack_fails_over_and_back_with_pulumi(operator, volume):
 @pytest.mark.long
 @needs_pulumi_cli
 def test_rehearsal_and_lost_namespaces_with_pulumi(operator):
-    operator.run(f"pulumi stack init {STACK} && pulumi up")
+    operator.run_own(f"pulumi stack init {STACK} && pulumi up")
     count_before_failover()
 
     output = operator.follow("Rehearse a recovery", 1, 3, 4, 5, CONTEXT=NEW)
@@ -258,8 +263,8 @@ def test_rehearsal_and_lost_namespaces_with_pulumi(operator):
 
     # That is what Velero leaves if it restores none of our objects.
     delete_deployment(operator, OLD)
-    operator.run(f"kubectl create namespace {NAMESPACE} --context {OLD} && pulumi up --refresh")
+    operator.run_own(f"kubectl create namespace {NAMESPACE} --context {OLD} && pulumi up --refresh")
     assert (increment(OLD, "orders", "first", by=10), increment(OLD, "orders", "next")) == (10, 11)
 
-    output = operator.run("pulumi config set offsiteSecretAccessKey wrong --secret && pulumi up")
+    output = operator.run_own("pulumi config set offsiteSecretAccessKey wrong --secret && pulumi up")
     assert "warning: The copy in the bucket is not being updated: the keys are refused" in output

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from ops import stack_config
 from ops.pulumi_cli import PulumiCli
+from tests import shell
 
 PROJECT_FILE = """
 name: ha-counter
@@ -54,6 +55,10 @@ class Project:
         environment = {**os.environ, "PULUMI_SKIP_UPDATE_CHECK": "true", **variables}
         command = [self.executable, *words]
         return subprocess.check_output(command, cwd=self.folder, env=environment, input=stdin, text=True)
+
+    def run_at_terminal(self, commands):
+        """Run shell commands as a user does, and return what they print. The test fails if the last one does."""
+        return shell.run_at_terminal(commands, self.folder, PULUMI_SKIP_UPDATE_CHECK="true")
 
     def import_state(self, cli, *resources, context=None, creating=()):
         """Create a stack as `make` does, and import a state. `creating` lists resources with a pending create."""

@@ -5,16 +5,20 @@ The state is imported, so the CLI needs no providers. It has the resources and d
 
 import json
 import re
-import subprocess
 
 import pytest
+import yaml
+from pulumi.runtime.rpc import _special_secret_sig, _special_sig_key
 
 from tests.docs.pages import RUNBOOK, script, steps
 from tests.infra.component import ARGS, run_with
 from tests.infra.program_run import run_program
 from tests.real_programs.pulumi_project import resource
+from tests.shell import PASSPHRASE
 
 STEPS = steps(RUNBOOK, "Forget a deployment")
+
+SECRET = {_special_sig_key: _special_secret_sig, "plaintext": '"a key"'}
 
 LARGER_PROGRAM = """
 database = pulumi.CustomResource("shop:index:Database", "database")
@@ -24,12 +28,10 @@ pulumi.CustomResource("shop:index:App", "HaCounter client", {"url": counter.url}
 
 
 @pytest.fixture(autouse=True)
-def stack(project, tmp_path, monkeypatch):
-    monkeypatch.setenv("PULUMI_CONFIG_PASSPHRASE", "mine")
-    monkeypatch.setenv("PULUMI_SKIP_UPDATE_CHECK", "true")
-    monkeypatch.setenv("PULUMI_SKIP_CONFIRMATIONS", "true")
+def stack(project, tmp_path):
+    """Create a stack with a passphrase. As in a new checkout, no stack is selected."""
     project.type("login", tmp_path.as_uri())
-    project.type("stack", "init", "dev")
+    project.type("stack", "init", "dev", "--no-select", PULUMI_CONFIG_PASSPHRASE=PASSPHRASE)
 
 
 def import_run(project, run):
@@ -47,19 +49,24 @@ def import_run(project, run):
             entry |= {"custom": True, "id": "id"}
             if options.provider:
                 entry["provider"] = entries[options.provider.rpartition("::")[0]]["urn"] + "::id"
-    state = {"version": 3, "deployment": {"resources": [root, *entries.values()]}}
-    project.type("stack", "import", stdin=json.dumps(state))
+    # As in a real deployment, the state has a secret, so it opens only with the passphrase.
+    resources = [root | {"outputs": {"key": SECRET}}, *entries.values()]
+    salt = yaml.safe_load(project.stack_file("dev").read_text())["encryptionsalt"]
+    deployment = {"secrets_providers": {"type": "passphrase", "state": {"salt": salt}}, "resources": resources}
+    state = {"version": 3, "deployment": deployment}
+    project.type("stack", "import", "--stack=dev", stdin=json.dumps(state), PULUMI_CONFIG_PASSPHRASE=PASSPHRASE)
 
 
 def follow(project, *numbers, flags=""):
     """Run some steps, with `flags` added to the last command. Returns all that they print."""
-    commands = f"exec 2>&1\n{script(*(STEPS[number] for number in numbers), STACK='dev')} {flags}"
-    return subprocess.run(["bash", "-c", commands], cwd=project.folder, stdout=subprocess.PIPE, text=True).stdout
+    commands = script(*(STEPS[number] for number in numbers), STACK="dev")
+    return project.run_at_terminal(f"({commands} {flags}) || true")
 
 
 def names_in_state(project):
     """Return the names of all resources except components, which only group other resources."""
-    resources = json.loads(project.type("stack", "export"))["deployment"]["resources"]
+    state = project.type("stack", "export", "--stack=dev", PULUMI_CONFIG_PASSPHRASE=PASSPHRASE)
+    resources = json.loads(state)["deployment"]["resources"]
     return [each["urn"].rpartition("::")[2] for each in resources if each["custom"]]
 
 

@@ -7,9 +7,9 @@ import shlex
 import pytest
 
 from ha_counter.errors import CommandError
+from tests.docs.pages import ROOT, code_lines
 from tests.real_programs.pulumi_project import files_below
-
-PASSPHRASE = "my own words"
+from tests.shell import PASSPHRASE
 
 
 @pytest.fixture
@@ -36,8 +36,18 @@ def test_missing_backend_or_passphrase_is_named(project, login, home, monkeypatc
     with pytest.raises(CommandError, match=f"stack mine was created with the Pulumi CLI, and {reason}") as caught:
         project.cli("mine").up()
 
-    assert f"export PULUMI_BACKEND_URL={login} PULUMI_CONFIG_PASSPHRASE=...\n" in str(caught.value)
+    assert f"export PULUMI_BACKEND_URL={login}\n" in str(caught.value)
     assert files_below(home / ".local") == {}, "`make` must not begin a second state"
+
+
+def test_advised_commands_ask_for_the_passphrase(project, login):
+    with pytest.raises(CommandError) as caught:
+        project.cli("mine").up()
+    commands = re.findall("(?m)^  (.*)", str(caught.value))
+
+    output = project.run_at_terminal("\n".join([*commands, "printenv PULUMI_BACKEND_URL PULUMI_CONFIG_PASSPHRASE"]))
+
+    assert output.endswith(f"{login}\n{PASSPHRASE}\n")
 
 
 @pytest.mark.parametrize("variable", ["PULUMI_CONFIG_PASSPHRASE", "PULUMI_CONFIG_PASSPHRASE_FILE"])
@@ -78,5 +88,17 @@ def test_copied_stack_file_works_with_its_passphrase(project, login, monkeypatch
 def test_password_in_backend_url_is_not_printed(project, login, home):
     (home / ".pulumi/credentials.json").write_text(json.dumps({"current": "postgres://me:secret@127.0.0.1:1/states"}))
 
-    with pytest.raises(CommandError, match="export PULUMI_BACKEND_URL=URL "):
+    with pytest.raises(CommandError, match="export PULUMI_BACKEND_URL=URL\n"):
         project.cli("mine").up()
+
+
+def test_printed_redirect_needs_no_passphrase(project, login):
+    [command] = [line for line in code_lines(ROOT / "docs/durability.md") if re.match("pulumi .* < ", line)]
+    (project.folder / "ca.pem").write_text("our CA\n")
+
+    project.type("config", "set", "key", "sesame", "--secret", PULUMI_CONFIG_PASSPHRASE=PASSPHRASE)
+    project.type("up", "--yes", PULUMI_CONFIG_PASSPHRASE=PASSPHRASE)
+
+    project.run_at_terminal(command)
+
+    assert "offsiteAuthority: our CA" in project.stack_file("mine").read_text()

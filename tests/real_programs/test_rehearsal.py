@@ -1,7 +1,6 @@
 """The runbook's commands that configure a rehearsal, with the real Pulumi CLI."""
 
 import json
-import subprocess
 import textwrap
 from types import SimpleNamespace
 
@@ -10,6 +9,9 @@ import pytest
 from ha_counter.config.parsing import _parse
 from ha_counter.config.settings import config_key
 from tests.docs.pages import RUNBOOK, script, steps
+from tests.shell import PASSPHRASE
+
+STEPS = steps(RUNBOOK, "Rehearse a recovery")
 
 PRODUCTION = {
     "context": "prod",
@@ -21,6 +23,14 @@ PRODUCTION = {
 }
 
 
+def create_production(project, backend, config):
+    """Create the stack `prod`, with a passphrase, and with secrets in its config."""
+    project.type("login", backend.as_uri())
+    project.type("stack", "init", "prod", PULUMI_CONFIG_PASSPHRASE=PASSPHRASE)
+    options = [f"--secret={key}={value}" for key, value in config.items()]
+    project.type("config", "set-all", *options, PULUMI_CONFIG_PASSPHRASE=PASSPHRASE)
+
+
 @pytest.mark.parametrize(
     "volume",
     [
@@ -29,19 +39,16 @@ PRODUCTION = {
     ],
     ids=["export", "claim"],
 )
-def test_rehearsal_gets_new_claim_and_no_alerts(project, tmp_path, monkeypatch, volume):
+def test_rehearsal_gets_new_claim_and_no_alerts(project, tmp_path, volume):
     def config_of(*options):
-        entries = json.loads(project.type("config", "--json", "--show-secrets", *options))
+        entries = json.loads(
+            project.type("config", "--json", "--show-secrets", *options, PULUMI_CONFIG_PASSPHRASE=PASSPHRASE)
+        )
         return {key.partition(":")[2]: entry["value"] for key, entry in entries.items()}
 
-    monkeypatch.setenv("PULUMI_CONFIG_PASSPHRASE", "mine")
-    monkeypatch.setenv("PULUMI_SKIP_UPDATE_CHECK", "true")
-    project.type("login", tmp_path.as_uri())
-    project.type("stack", "init", "prod")
-    project.type("config", "set-all", *(f"--secret={key}={value}" for key, value in (PRODUCTION | volume).items()))
-    commands = script(steps(RUNBOOK, "Rehearse a recovery")[1], STACK="prod", CONTEXT="other")
+    create_production(project, tmp_path, PRODUCTION | volume)
 
-    subprocess.run(["bash", "-e", "-c", commands], cwd=project.folder, check=True)
+    project.run_at_terminal(f"set -e\n{script(STEPS[1], STACK='prod', CONTEXT='other')}")
 
     settings = _parse(config_of("--stack=rehearsal"), required=[])
     assert (settings["snapshot_volume"], settings["snapshot_claim"], settings["offsite_read_only"]) == (
@@ -57,19 +64,15 @@ def test_rehearsal_gets_new_claim_and_no_alerts(project, tmp_path, monkeypatch, 
 
 def changed_arguments(stack):
     """Return the component's arguments that the runbook's Python code changes in a stack, by config key."""
-    code = steps(RUNBOOK, "Rehearse a recovery")[2].split("```")[1].removeprefix("python").replace("CONTEXT", "other")
+    code = STEPS[2].split("```")[1].removeprefix("python").replace("CONTEXT", "other")
     variables = {"pulumi": SimpleNamespace(get_stack=lambda: stack), "settings": {}}
     exec(textwrap.dedent(code), variables)
     return {config_key(name): value for name, value in variables["settings"].items()}
 
 
-def test_check_of_rehearsal_shows_an_error(project, tmp_path, monkeypatch):
-    monkeypatch.setenv("PULUMI_CONFIG_PASSPHRASE", "mine")
-    project.type("login", tmp_path.as_uri())
-    project.type("stack", "init", "rehearsal")
-    project.type("config", "set", "fails", "yes")
-    command = script(steps(RUNBOOK, "Rehearse a recovery")[3])
+def test_check_of_rehearsal_shows_an_error(project, tmp_path):
+    create_production(project, tmp_path, PRODUCTION | {"fails": "yes"})
 
-    check = subprocess.run(["bash", "-c", command], cwd=project.folder, stdout=subprocess.PIPE, text=True)
+    output = project.run_at_terminal(script(STEPS[1], STEPS[3], STACK="prod", CONTEXT="other"))
 
-    assert "the program fails" in check.stdout
+    assert "the program fails" in output
