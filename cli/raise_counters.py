@@ -89,8 +89,10 @@ def _raise_in_batches(deployment: Deployment, plan: Plan) -> tuple[list[str], di
 
 
 def _print_result(text: str) -> None:
-    """Print to stdout, or to stderr if that fails, because no later run knows the earlier totals."""
-    if not try_print(text):
+    """Print to stdout, and to stderr if the text may be lost there, because no later run knows the earlier totals."""
+    # Ctrl-C also ends a reader such as `tee`, but possibly only after this write has succeeded.
+    may_lose_reader = isinstance(sys.exception(), KeyboardInterrupt) and not sys.stdout.isatty()
+    if not try_print(text) or may_lose_reader:
         print(text, file=sys.stderr)
 
 

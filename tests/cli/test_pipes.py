@@ -14,7 +14,7 @@ pytestmark = pytest.mark.usefixtures("ctrl_c_enabled")
 # The command, with a member that is down. The replica refuses the counter `refused`. When it gets the counter
 # `n-0300`, the user presses Ctrl-C, which reaches the whole pipeline.
 PROGRAM = """
-import os, pathlib, select, signal
+import os, pathlib, signal
 from cli import __main__ as command, deployment
 from cli.deployed import replicas
 from tests.cli.deployed.fake_backup import FakeBackup
@@ -22,13 +22,8 @@ from tests.cli.deployed.fake_deployment import HEALTHY, FakeDeployment, serve_ba
 
 def raise_totals(_kube, _namespace, numbers):
     if "n-0300" in numbers:
-        try:
-            os.killpg(0, signal.SIGINT)
-            signal.pause()
-        finally:
-            stdout = select.poll()
-            stdout.register(1, 0)
-            stdout.poll()  # waits until the reader has exited
+        os.killpg(0, signal.SIGINT)
+        signal.pause()
     failures = {"refused": "no capacity"} if "refused" in numbers else {}
     return {"raised": [name for name in numbers if name not in failures], "failures": failures}
 
@@ -79,9 +74,10 @@ def created(output):
     return re.findall(r"(?m)^created (\S+) at 5$", output)
 
 
-def test_interrupted_raise_fails_and_keeps_its_result(shell):
+@pytest.mark.parametrize("reader", ["tee result.txt", "(trap '' INT; read line)"], ids=["tee", "slow to exit"])
+def test_interrupted_raise_fails_and_keeps_its_result(shell, reader):
     names = [f"n-{number:04}" for number in range(1500)]
-    code, _, errors = shell("ha-counter raise --file list.csv --yes | tee result.txt", names)
+    code, _, errors = shell(f"ha-counter raise --file list.csv --yes | {reader}", names)
     assert (code, created(errors), errors.splitlines()[-1]) == (130, names[:300], "interrupted")
 
 
