@@ -21,6 +21,7 @@ _ESCAPE_SEQUENCE = re.compile(r"\x1b(\[[0-9;?]*[A-Za-z]|[78])|\r")
 
 def run_at_terminal(commands, folder, **variables):
     """Run commands in bash, and return what the terminal shows. The test fails unless bash exits with 0."""
+    # Pulumi shows no prompts if it finds the variable CI.
     inherited = {name: value for name, value in os.environ.items() if "PASSPHRASE" not in name and name != "CI"}
     bash = pexpect.spawn(
         "bash",
@@ -29,6 +30,8 @@ def run_at_terminal(commands, folder, **variables):
         env=inherited | {"TERM": "xterm"} | variables,
         dimensions=(24, 120),
         encoding="utf-8",
+        codec_errors="replace",
+        use_poll=True,  # `select` fails for high file descriptors
         timeout=900,
     )
     output = ""
