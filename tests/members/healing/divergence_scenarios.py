@@ -213,9 +213,10 @@ def _catch_up_from_snapshot(deployment, _clients, member):
     def snapshot_count():
         return (deployment.folder / f"etcd-{member}.log").read_text().count('"applied snapshot"')
 
-    before, revision = snapshot_count(), _revision_of(member)
+    before, survivor = snapshot_count(), (member + 1) % 3
     deployment.kubernetes.lose_node(member, keeps_volume=True)
-    wait_until(lambda: _revision_of((member + 1) % 3) > revision + 5500, "the Raft log is cut", timeout=_DISTURBANCE)
+    revision = _revision_of(survivor)  # read it only now, because the member has received entries until its end
+    wait_until(lambda: _revision_of(survivor) > revision + 5500, "the Raft log is cut", timeout=_DISTURBANCE)
     deployment.kubernetes.return_node(member)
     wait_until(lambda: snapshot_count() > before, "the member gets a snapshot")
 
