@@ -96,6 +96,8 @@ def running(kubernetes: Path, folder: Path, stateful_set_controller: Path | None
             "kube-controller-manager",
             *as_client,
             f"--controllers={','.join(controllers)}",
+            # A quota can count a replaced pod twice until its next recalculation, by default for five minutes.
+            "--resource-quota-sync-period=30s",
             "--node-monitor-grace-period=24h",  # simulated nodes send no heartbeats; tests mark them as lost
             "--flex-volume-plugin-dir=volume-plugins",  # by default, this folder is created under /usr
         )
