@@ -304,8 +304,9 @@ groups:
         annotations:
           summary: The controller in {{ $labels.namespace }} can't make decisions, so no member is replaced.
           runbook: docs/alerts.md#controllerdecidesnothing
-      # The upgrade of a control plane can take the Kubernetes API away for minutes, so this pages only after 15: the
-      # window's five, and ten more. A new controller's rate is 0 at once, so the offset gives it the first five, too.
+      # The upgrade of a control plane can take the Kubernetes API away for minutes, so this alert pages only after
+      # 15 minutes, which are the rate's window plus `for`. A new controller's rate is 0 from its start, so the second
+      # condition makes the alert wait for one window then, too.
       - alert: ControllerDecidesNothing
         expr: |-
           sum by (cluster, namespace) (rate(controller_decisions_total[5m])) == 0

@@ -53,5 +53,5 @@ class Parser(BaseParser):
             self.misspelled_key_header = next(filter(is_key_name, names), "")
 
     def tolerates_host(self, host: str, /) -> bool:
-        """Refuse a Host that looks like a list or a URL, which a proxy may read in different ways."""
+        """Return whether an invalid Host is still a single name or address, unlike `a/b` or `a, b`."""
         return _HOST.fullmatch(host) is not None
