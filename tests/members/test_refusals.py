@@ -52,23 +52,21 @@ def test_watch_of_compacted_revisions_is_refused(cluster, etcd):
         next(iter(etcd.watch(last.revision, 1)))
 
 
-def fill(etcd):
-    """Write large values until etcd has no space for more."""
-    retry(etcd.members)
-    for number in range(20):
-        try:
-            etcd.transact(TxnRequest(success=[put(f"fill/{number}", bytes(500_000))]))
-        except EtcdUnavailableError as error:
-            if "space exceeded" in str(error):
-                return
-    pytest.fail("there is space for more")
+def is_large_value_refused(etcd):
+    """Write a large value, and return whether etcd has no space for it."""
+    try:
+        etcd.transact(TxnRequest(success=[put("fill", bytes(500_000))]))
+    except EtcdUnavailableError as error:
+        return "space exceeded" in str(error)
+    return False
 
 
 def test_full_database_stops_counting_until_space_is_free(start_cluster):
     cluster = start_cluster(f"--quota-backend-bytes={4_000_000}")
     with counting(cluster) as (_, load):
         with closing(EtcdClient(cluster.endpoints)) as etcd:
-            fill(etcd)
+            # etcd updates its database's size only every 0.1 s, so the number of values that it accepts varies.
+            wait_until(lambda: is_large_value_refused(etcd), "the database is full")
         wait_until(lambda: sum(not answer.value for answer in load.history.answers) >= 6, "nobody gets a value")
         cluster.etcdctl("del", "--prefix", "test/")
         cluster.etcdctl("compaction", str(cluster.revision()), "--physical")
