@@ -214,8 +214,8 @@ def test_inaccessible_volume_names_user_and_fs_group(tmp_path, unused_ports, pro
     folders = {"DATA_DIR": f"{volume}/data", "SNAPSHOTS_DIR": str(volume), "SCRATCH_DIR": "/"}
     address = {"MY_POD_IP": "127.0.0.1", "ETCD_ENDPOINTS": f"http://127.0.0.1:{etcd}"}
     variables = BACKUP | MEMBER | folders | address | {"PORT": port, "METRICS_PORT": metrics_port}
-    # Import everything first, because the user may lack permission to read this machine's Python.
-    script = f"import encodings.idna, os; from {program}.__main__ import main; os.setuid({user}); main()"
+    # Import the lazily loaded modules first, too, because the user may lack permission to read Python or the checkout.
+    script = f"import encodings.idna, grpc._channel, os; from {program}.__main__ import main; os.setuid({user}); main()"
     with start("-c", script, **variables) as process:
         try:
             message = next(line for line in process.stdout if "Permission denied" in line)
