@@ -8,6 +8,7 @@ from pathlib import Path
 import yaml
 
 from local.cluster import binaries
+from local.cluster.control_plane import SCHEDULER_RETRY
 from tests.ports import unused_ports
 from tools.commands import run
 from tools.ports import answers_ok
@@ -86,7 +87,7 @@ def running(kubernetes: Path, folder: Path, stateful_set_controller: Path | None
             lambda: certificate.exists() and answers_ok(f"{server}/readyz", certificate),
         )
         as_client = (f"--kubeconfig={kubeconfig}", "--secure-port=0", "--leader-elect=false", "--kube-api-qps=1000")
-        start("kube-scheduler", *as_client)
+        start("kube-scheduler", *as_client, SCHEDULER_RETRY)
         controllers = [*_CONTROLLERS]
         if stateful_set_controller:
             start(stateful_set_controller, str(kubeconfig))

@@ -23,6 +23,10 @@ CORE_FILE = """\
 }}
 """
 
+# When a claim is bound, the scheduler may retry its pod before its own cache has the change. By default, the next retry
+# comes after five minutes, when a rollout has already timed out.
+SCHEDULER_RETRY = "--pod-max-in-unschedulable-pods-duration=30s"
+
 # Each claim gets a folder on the node that the scheduler chose for the pod (toolchain/provisioner).
 STORAGE_CLASS = {
     "apiVersion": "storage.k8s.io/v1",
@@ -71,7 +75,7 @@ def start(layout: Layout) -> None:
             "--leader-elect=false",
             f"--flex-volume-plugin-dir={layout.state_folder / 'volume-plugins'}",  # by default in /usr
         ],
-        "kube-scheduler": [binaries.kubernetes("kube-scheduler"), kubeconfig, "--leader-elect=false"],
+        "kube-scheduler": [binaries.kubernetes("kube-scheduler"), kubeconfig, "--leader-elect=false", SCHEDULER_RETRY],
         "provisioner": [binaries.helper("provisioner"), kubeconfig, f"--root={layout.state_folder / 'volumes'}"],
         "coredns": [binaries.helper("coredns"), f"-conf={dns}"],
         # kube-proxy needs the name of an existing node. Otherwise it waits half a minute for that node.
