@@ -81,7 +81,7 @@ def deployment_with(etcdctl, monkeypatch):
 
 def test_counters_with_prefix_are_deleted_in_batches(etcd, monkeypatch, capsys):
     deployment = deployment_with(etcd.etcdctl, monkeypatch)
-    revision = etcd.status().revision
+    revision = etcd.revision()
 
     with pytest.raises(CommandError, match="and 999 more that begin with 'user-09'"):
         delete_with_prefix(deployment, "user-0", yes=False)
@@ -89,7 +89,7 @@ def test_counters_with_prefix_are_deleted_in_batches(etcd, monkeypatch, capsys):
 
     assert "10,000 in all" in capsys.readouterr().out
     assert [*totals.read_stored(deployment.kube, "").by_name] == NAMES[10_000:]
-    assert etcd.status().revision == revision + 2
+    assert etcd.revision() == revision + 2
     with pytest.raises(CommandError, match="no counter's name begins with 'user-0'"):
         delete_with_prefix(deployment, "user-0", yes=True)
 
@@ -127,7 +127,7 @@ def test_deletion_stays_within_the_quota(start_cluster, monkeypatch, quota, shar
             etcd.transact(TxnRequest(success=[put(keys.total_key(next(names)), b"7") for _ in range(200)]))
 
         def compact_and_wait(*arguments):
-            waits.append(etcd.compact(etcd.status().revision))
+            waits.append(etcd.compact(etcd.revision()))
             wait_for(*arguments)
 
         monkeypatch.setattr(counters, "wait_for", compact_and_wait)
