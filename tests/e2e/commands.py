@@ -125,7 +125,7 @@ def counting(system, title, *, may_fail=False):
     assert may_fail or not failures, failures
 
 
-PREVIOUS_RELEASE = "7b286625"  # 1.9.0
+PREVIOUS_RELEASE = "e30bce59"  # 1.9.1
 
 
 CONNECT = """

@@ -30,6 +30,7 @@ def images(system):
     ("commit", "its_strategy"),
     [
         (PREVIOUS_RELEASE, "OnDelete"),
+        pytest.param("7b286625", "OnDelete", marks=pytest.mark.long),  # 1.9.0
         pytest.param("4e749d9d", "OnDelete", marks=pytest.mark.long),  # 1.7.1
         pytest.param("f969befe", "OnDelete", marks=pytest.mark.long),  # 1.7.0
         pytest.param("3a01e8cb", "OnDelete", marks=pytest.mark.long),  # 1.6.0
