@@ -11,7 +11,7 @@ from controller.decision import Rule
 from ha_counter.checks import placement, quotas, rollouts, volumes
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Object, is_ready
-from ha_counter.kube.objects import named, selector_of, stateful_set
+from ha_counter.kube.objects import list_pods, named, selector_of, stateful_set
 from ha_counter.names import Workload
 from tools.steps import Steps
 from tools.waiting import wait_for
@@ -32,7 +32,7 @@ def blocking_reason(deployment: Deployment, member: int) -> str:
     if not _reports_healthy_members(status):
         return f"all members must be healthy, but the controller says: {status['says']}"
     # Check the pods too, because the controller also reports that all is well during an update or while a member stops.
-    members, pods = kube.get(stateful_set(namespace)), kube.list("v1", "Pod", namespace, selector_of(Workload.ETCD))
+    members, pods = kube.get(stateful_set(namespace)), list_pods(kube, namespace, selector_of(Workload.ETCD))
     if not (members and rollouts.is_rolled_out(members)) or any("deletionTimestamp" in pod["metadata"] for pod in pods):
         return (
             "all members must be ready, but one is starting, stopping or waiting for an update. If that lasts, "

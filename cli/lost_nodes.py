@@ -14,7 +14,7 @@ from ha_counter.checks.volume_access import volume_of
 from ha_counter.config.node_filter import Node, NodeFilter
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Object, is_ready
-from ha_counter.kube.objects import PART_OF_SELECTOR
+from ha_counter.kube.objects import PART_OF_SELECTOR, list_pods
 from tools.kube.kube import Kube
 
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
@@ -32,7 +32,7 @@ def _problems(deployment: Deployment) -> Iterator[str]:
     lost_nodes = {node["metadata"]["name"] for node in nodes if not is_ready(node)}
     movable_pods = defaultdict(list)  # pod names, by the name of their lost node
     for namespace in (deployment.namespace, f"{deployment.namespace}-nfs") if lost_nodes else ():
-        for pod in deployment.kube.list("v1", "Pod", namespace, PART_OF_SELECTOR):
+        for pod in list_pods(deployment.kube, namespace, PART_OF_SELECTOR):
             name, node = pod["metadata"]["name"], pod["spec"].get("nodeName")
             for other_nodes in _nodes_for_volumes(deployment.kube, pod, nodes) if node in lost_nodes else ():
                 if other_nodes:

@@ -13,7 +13,7 @@ from ha_counter.config.node_filter import parse_filter
 from ha_counter.config.parsing import from_config
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import RefusedError, is_ready
-from ha_counter.kube.objects import PART_OF_SELECTOR, is_part_of_counter, members_config
+from ha_counter.kube.objects import PART_OF_SELECTOR, is_part_of_counter, list_pods, members_config
 from local.docker_images import docker_client, require_builder
 from ops import retained
 from ops.stack_config import ENCRYPTED, PROJECT, StackConfig
@@ -60,7 +60,7 @@ def check_nodes_answer(config: StackConfig, kube: Kube) -> None:
     stuck_pods = [
         f"{pod['metadata']['name']} on {pod['spec']['nodeName']}"
         for namespace in retained.namespaces(kube, config)
-        for pod in kube.list("v1", "Pod", namespace, PART_OF_SELECTOR)
+        for pod in list_pods(kube, namespace, PART_OF_SELECTOR)
         if pod["spec"].get("nodeName") in lost_nodes
     ]
     if stuck_pods:

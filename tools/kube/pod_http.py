@@ -10,7 +10,7 @@ from typing import Any
 
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Object, is_ready
-from ha_counter.kube.objects import selector_of
+from ha_counter.kube.objects import list_pods, selector_of
 from tools.kube.kube import Kube
 
 ANSWER_TIMEOUT = 3.0
@@ -49,9 +49,10 @@ def first_pod(kube: Kube, namespace: str, workload: str) -> Object:
 
 
 def pods_of(kube: Kube, namespace: str, workload: str) -> list[Object]:
-    """Return the pods of a workload that are not being deleted, the ready ones first."""
-    pods = kube.list("v1", "Pod", namespace, selector_of(workload))
-    return sorted((pod for pod in pods if "deletionTimestamp" not in pod["metadata"]), key=is_ready, reverse=True)
+    """Return the pods of a workload that are not being deleted: first the ready ones, then other running ones."""
+    pods = list_pods(kube, namespace, selector_of(workload))
+    staying = [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
+    return sorted(staying, key=lambda pod: (not is_ready(pod), pod.get("status", {}).get("phase") != "Running"))
 
 
 def call_pod(

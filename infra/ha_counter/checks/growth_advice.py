@@ -7,7 +7,7 @@ from ha_counter.checks.volumes import Volumes, is_expansion_failing, namespace_o
 from ha_counter.config.quantities import in_bytes
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Cluster, Object
-from ha_counter.kube.objects import named, selector_of
+from ha_counter.kube.objects import list_pods, named, selector_of
 from ha_counter.names import Workload
 
 # Returns the flags with which `kubectl` and `ha-counter` reach a namespace.
@@ -21,7 +21,7 @@ def missing_stateful_sets(cluster: Cluster, namespace: str) -> Iterator[str]:
         with suppress(CommandError):  # the user may lack permissions in this namespace
             if cluster.get(named("StatefulSet", own_namespace, workload)) is None and any(
                 "ownerReferences" not in pod["metadata"]
-                for pod in cluster.list("v1", "Pod", own_namespace, selector_of(workload))
+                for pod in list_pods(cluster, own_namespace, selector_of(workload))
             ):
                 yield (
                     f"The StatefulSet {workload} is missing, so its pods would not be replaced. To create it again, "
@@ -34,7 +34,7 @@ def unfinished_growth(cluster: Cluster, namespace: str, flags_for: FlagsFor) -> 
     for workload in (Workload.ETCD, Workload.NFS, Workload.BACKUP):
         own_namespace = namespace_of(workload, namespace)
         with suppress(CommandError):  # the user may lack permissions in this namespace
-            if workload == Workload.ETCD or cluster.list("v1", "Pod", own_namespace, selector_of(workload)):
+            if workload == Workload.ETCD or list_pods(cluster, own_namespace, selector_of(workload)):
                 volumes = read(cluster, namespace, workload)
                 if step := _next_step(volumes, workload, flags_for(namespace), flags_for(own_namespace)):
                     yield step

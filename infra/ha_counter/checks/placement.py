@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from ha_counter.config.node_filter import HOSTNAME, ZONE, Node, NodeFilter, labels_of
 from ha_counter.kube.cluster import Cluster
 from ha_counter.kube.kubeconfig import command_flags
-from ha_counter.kube.objects import selector_of, stateful_set
+from ha_counter.kube.objects import list_pods, selector_of, stateful_set
 
 # The maximum number of members per failure domain, keyed by topology label.
 Limits = Mapping[str, int]
@@ -88,7 +88,7 @@ def read(cluster: Cluster, namespace: str) -> Placement:
         size=members["spec"]["replicas"],
         member_nodes={
             int(pod["metadata"]["name"].removeprefix("etcd-")): nodes[pod["spec"]["nodeName"]]
-            for pod in cluster.list("v1", "Pod", namespace, selector_of("etcd"))
+            for pod in list_pods(cluster, namespace, selector_of("etcd"))
             if pod["spec"].get("nodeName") in nodes and "deletionTimestamp" not in pod["metadata"]
         },
         available_nodes=node_filter.available([*nodes.values()]),

@@ -49,6 +49,12 @@ def is_part_of_counter(live: Object | None) -> bool:
     return live is not None and PART_OF.items() <= live["metadata"].get("labels", {}).items()
 
 
+def list_pods(cluster: Cluster, namespace: str, selector: str) -> list[Object]:
+    """Return the selected pods, except terminated ones, which an eviction or a node's shutdown leaves behind."""
+    pods = cluster.list("v1", "Pod", namespace, selector)
+    return [pod for pod in pods if pod.get("status", {}).get("phase") not in ("Failed", "Succeeded")]
+
+
 def volume_claims(cluster: Cluster, namespace: str | None, workload: str = "etcd") -> list[Object]:
     """Return a workload's volume claims, sorted by ordinal. The claims outlive their stack."""
     claims = cluster.list("v1", "PersistentVolumeClaim", namespace, f"app.kubernetes.io/name={workload}")

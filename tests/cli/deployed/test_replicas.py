@@ -2,6 +2,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from cli.deployed import replicas
 from cli.deployed.replicas import count, may_hold_newest_count, wait_until_counting
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
 from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment
@@ -48,6 +49,17 @@ def test_terminated_pod_is_not_awaited():
     kube.put({**evicted, "status": {"phase": "Failed"}})
 
     wait_until_counting(kube, NAMESPACE)
+
+
+@pytest.mark.parametrize("phase", ["Failed", "Succeeded", "Pending"])
+def test_running_replica_is_asked_during_an_outage(phase):
+    kube = FakeDeployment()
+    with FakeHttpServer({"GET /status": json_answer(REMEMBERS)}) as replica:
+        for number, (port, its_phase) in enumerate([(0, phase), (replica.port, "Running")]):
+            kube.add_pod("counter", port, number=number)
+            kube.put({**kube.find("Pod", f"counter-{number}"), "status": {"phase": its_phase}})
+
+        assert replicas.status(kube, NAMESPACE) == REMEMBERS
 
 
 def spec(**variables):
