@@ -245,7 +245,7 @@ def export(deployment: "Deployment", file: str, snapshot: str, yes: bool) -> Non
     "--count",
     type=click.Choice(["back", "continue"], case_sensitive=False),
     help="back: roll the counters back to the restored totals. continue: keep any higher totals that the replicas "
-    "remember. [default: prompt, or back with --yes]",
+    "remember. [default: prompt, or with --yes, stop if a total may go down]",
 )
 @_yes
 @_with_deployment(changes=True)

@@ -50,17 +50,17 @@ def describe_risk(deployment: Deployment) -> str:
     return f"Warning: the bucket may have higher totals, and this restore may discard them permanently ({problem})."
 
 
-def describe_dropped_totals(deployment: Deployment, restored: Totals, source: str) -> str:
-    """Describe the other history's totals that `--count back` discards. Return "" if there is no other history."""
+def read_totals(deployment: Deployment) -> Totals | None:
+    """Return the other history's totals, which `--count back` discards, or None if there is no other history."""
     if not exists(deployment):
-        return ""
+        return None
     title = "read the totals in the bucket"
     try:
         with Steps([title]).shown() as steps, steps.step(title):
-            other = Totals(commands.totals_in_bucket(backup_client(deployment.kube, deployment.namespace)))
+            return Totals(commands.totals_in_bucket(backup_client(deployment.kube, deployment.namespace)))
     except CommandError as error:
-        return f"The bucket has another history. Rolling back discards its totals, which can't be read: {error}."
-    return losses.describe_dropped(other, restored, source)
+        problem = f"The bucket has another history. Rolling back discards its totals, which can't be read: {error}."
+        return Totals({}, is_known=False, problem=problem)
 
 
 def confirm_merge(deployment: Deployment, yes: bool) -> None:

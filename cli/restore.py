@@ -14,6 +14,7 @@ from cli.deployed.totals import Totals
 from cli.deployment import Deployment
 from controller.record import ManualRequest, RequestKind
 from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import is_ready
 from tools import confirmation
 from tools.confirmation import confirm
 from tools.kube.pod_http import pods_of
@@ -36,13 +37,18 @@ _EFFECTS = {
 class Choice:
     """The options of `restore`.
 
-    At most one of `snapshot`, `file` and `empty` may be set. `count` is BACK, CONTINUE, or None to prompt the user.
+    At most one of `snapshot`, `file` and `empty` may be set. `count` is BACK, CONTINUE, or None without `--count`.
     """
 
     snapshot: str
     file: BinaryIO | None
     empty: bool
     count: str | None
+
+    @property
+    def source(self) -> str:
+        """The restored data, as messages call them."""
+        return "the file" if self.file else "empty data" if self.empty else "the snapshot"
 
 
 def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
@@ -92,18 +98,21 @@ def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> Man
         _confirm_latest(deployment, choice, yes)
         return ManualRequest("", RequestKind.CONTINUE)
     snapshot = None if choice.empty else _chosen_snapshot(deployment, choice)
-    _warn_about_losses(deployment)
-    is_back = _confirmed_answer(deployment, snapshot, choice, yes) == BACK
-    if not is_back and other_history.exists(deployment):
-        other_history.confirm_merge(deployment, yes)
+    risk = other_history.describe_risk(deployment)
+    _warn_about_losses(risk)
+    is_back = _confirmed_answer(deployment, snapshot, choice, yes, is_backup_unknown=bool(risk)) == BACK
+    if not is_back:
+        _require_remembered_totals(deployment, snapshot, choice)
+        if other_history.exists(deployment):
+            other_history.confirm_merge(deployment, yes)
     if snapshot is None:
         return ManualRequest("", RequestKind.EMPTY, back=is_back)
     return ManualRequest("", RequestKind.SNAPSHOT, snapshot["name"], back=is_back)
 
 
-def _warn_about_losses(deployment: Deployment) -> None:
-    if warning := other_history.describe_risk(deployment):
-        print(warning, file=sys.stderr)
+def _warn_about_losses(risk: str) -> None:
+    if risk:
+        print(risk, file=sys.stderr)
     print(losses.RAISE_ADVICE, file=sys.stderr)
 
 
@@ -129,7 +138,7 @@ def _chosen_snapshot(deployment: Deployment, choice: Choice) -> Snapshot:
 def _confirm_latest(deployment: Deployment, choice: Choice, yes: bool) -> None:
     if choice.count == BACK:
         raise CommandError("--count back: with latest, the count always continues; name another snapshot")
-    _warn_about_losses(deployment)
+    _warn_about_losses(other_history.describe_risk(deployment))
     if other_history.exists(deployment):
         other_history.confirm_merge(deployment, yes)
     elif not yes:
@@ -141,36 +150,64 @@ def _confirm_latest(deployment: Deployment, choice: Choice, yes: bool) -> None:
         )
 
 
-def _confirmed_answer(deployment: Deployment, snapshot: Snapshot | None, choice: Choice, yes: bool) -> str:
+def _confirmed_answer(
+    deployment: Deployment, snapshot: Snapshot | None, choice: Choice, yes: bool, *, is_backup_unknown: bool
+) -> str:
     """Show the counters that are ahead of the restored data, and prompt the user. Return BACK or CONTINUE.
 
-    `snapshot` is None for `--empty`.
+    `snapshot` is None for `--empty`. Raises CommandError if a total may go down, and the user has not chosen.
     """
-    answer = choice.count or (BACK if yes else "")
-    if yes and answer == CONTINUE:
-        return answer
-    restored = Totals({}) if snapshot is None else _totals_in(deployment, snapshot)
-    source = "the file" if choice.file else "empty data" if choice.empty else "the snapshot"
-    current = totals.read(deployment.kube, deployment.namespace)
-    difference = losses.describe_difference(current, restored, deployment.location, source)
-    if answer != CONTINUE and (dropped := other_history.describe_dropped_totals(deployment, restored, source)):
-        difference += f"\n{dropped}"
-    if not answer:
-        return confirmation.prompt(
-            "\n".join([difference, *(f"{name}: {effect}" for name, effect in _EFFECTS.items())]),
-            f"Roll back or continue? [{BACK}/{CONTINUE}/N]",
-            [*_EFFECTS],
-            "To skip the prompt, pass --count back or --count continue, and --yes",
+    if yes and choice.count == CONTINUE:
+        return CONTINUE
+    restored, current = _totals_in(deployment, snapshot), totals.read(deployment.kube, deployment.namespace)
+    difference = losses.describe_difference(current, restored, deployment.location, choice.source)
+    may_go_down = is_backup_unknown or losses.may_go_down(current, restored)
+    if choice.count != CONTINUE and (other := other_history.read_totals(deployment)):
+        difference += f"\n{losses.describe_dropped(other, restored, choice.source)}"
+        may_go_down |= losses.may_go_down(other, restored)
+    if choice.count:
+        text = f"{difference}\n{_EFFECTS[choice.count]}"
+        if yes:
+            print(text, file=sys.stderr)  # the user needs these totals if the wrong data were restored
+        confirm(text, yes)
+        return choice.count
+    text = "\n".join([difference, *(f"{name}: {effect}" for name, effect in _EFFECTS.items())])
+    if not yes:
+        hint = "To skip the prompt, pass --count back or --count continue, and --yes"
+        return confirmation.prompt(text, f"Roll back or continue? [{BACK}/{CONTINUE}/N]", [*_EFFECTS], hint)
+    if may_go_down:
+        raise CommandError(f"{text}\nNothing was changed, as totals may go down: pass --count back or --count continue")
+    print(difference, file=sys.stderr)
+    # CONTINUE also keeps what clients count from now on. But it would replay a snapshot's journal, and so repeat the
+    # deletion that the user may want to undo.
+    return BACK if choice.snapshot else CONTINUE
+
+
+def _require_remembered_totals(deployment: Deployment, snapshot: Snapshot | None, choice: Choice) -> None:
+    """Raise CommandError if etcd has higher totals than the restored data, and no replica would write them back."""
+    kube, namespace = deployment.kube, deployment.namespace
+    # While etcd does not answer, a restore may be the only way to bring it back.
+    if not any(map(is_ready, pods_of(kube, namespace, "etcd"))) or replicas.knows_totals(kube, namespace):
+        return
+    try:
+        stored = totals.read_stored(kube, namespace)
+    except CommandError:
+        return
+    restored = _totals_in(deployment, snapshot)
+    if losses.may_go_down(stored, restored):
+        raise CommandError(
+            f"{losses.describe_difference(stored, restored, deployment.location, choice.source)}\n"
+            "Nothing was changed, because the count continues only from totals that a replica remembers, and no "
+            "replica answers. If the replicas are scaled to 0, run `kubectl scale deployment counter-deployment "
+            f"--replicas=1 {deployment.flags}`, which also lets clients count. Restore again when "
+            f"`{deployment.command('status')}` shows the count. To give up the higher totals, pass --count back"
         )
-    text = f"{difference}\n{_EFFECTS[answer]}"
-    if yes:
-        print(text, file=sys.stderr)  # the user needs these totals if the wrong data were restored
-    confirm(text, yes)
-    return answer
 
 
-def _totals_in(deployment: Deployment, snapshot: Snapshot) -> Totals:
+def _totals_in(deployment: Deployment, snapshot: Snapshot | None) -> Totals:
     """Return a snapshot's totals. If the backup service can't provide them, fall back to the count in its metadata."""
+    if snapshot is None:
+        return Totals({})
     try:
         return Totals(commands.totals_in(backup_client(deployment.kube, deployment.namespace), snapshot["name"]))
     except CommandError as error:

@@ -171,7 +171,7 @@ def _parse_request(content: dict[str, Any]) -> ManualRequest:
     """Parse a request. Operators may write requests by hand, so missing keys get default values."""
     kind = RequestKind(content["wish"])
     fields = {name: value for name, value in content.items() if name != "wish"}
-    request = ManualRequest(kind=kind, **{"back": kind in (RequestKind.SNAPSHOT, RequestKind.EMPTY), **fields})
+    request = ManualRequest(kind=kind, **fields)
     if not (isinstance(request.id, str) and request.id):
         raise ValueError(f"its id is {request.id!r}, but must be a non-empty string that no earlier request used")
     if not isinstance(request.back, bool):

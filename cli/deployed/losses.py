@@ -79,6 +79,8 @@ def describe_histories(own: Totals, other: Totals, location: str) -> str:
 
 def describe_dropped(other: Totals, restored: Totals, source: str) -> str:
     """Return a table of the counters in the bucket's other history that are or may be ahead of the restored data."""
+    if other.problem:
+        return other.problem
     rows = [
         (name, f"{format_total(other.of(name))} in the bucket,", f"{format_total(restored.of(name))} in {source}")
         for name in sorted(other.by_name)
@@ -87,6 +89,11 @@ def describe_dropped(other: Totals, restored: Totals, source: str) -> str:
     if not rows:
         return f"The bucket has another history, but none of its counters is ahead of {source}."
     return "\n".join(["The bucket has another history. Rolling back discards these totals:", *format_table(rows)])
+
+
+def may_go_down(current: Totals, restored: Totals) -> bool:
+    """Return whether any total is ahead of the restored data, or can't be compared with them."""
+    return bool(current.problem) or any(_may_be_ahead(current.of(name), restored.of(name)) for name in current.by_name)
 
 
 def _may_be_ahead(total: Total, restored: Total) -> bool:

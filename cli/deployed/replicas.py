@@ -11,9 +11,6 @@ from tools.kube.kube import Kube
 from tools.kube.pod_http import NotFoundError, call_pod, first_pod, pods_of
 from tools.waiting import wait_for
 
-# Phases of terminated pods. Kubernetes keeps such pods for a while alongside their replacements.
-_TERMINATED_PHASES = ("Failed", "Succeeded")
-
 # Seconds to wait for a raise. The replica itself waits three seconds for etcd.
 _RAISE_TIMEOUT = 15.0
 
@@ -26,8 +23,7 @@ def wait_until_counting(kube: Kube, namespace: str) -> None:
 
     def can_count() -> bool:
         for pod in pods_of(kube, namespace, "counter"):
-            if pod.get("status", {}).get("phase") not in _TERMINATED_PHASES:
-                call_pod(kube, pod, 8080, "GET", "/healthz")
+            call_pod(kube, pod, 8080, "GET", "/healthz")
         return True
 
     wait_for("all replicas are ready to count", can_count)
@@ -44,6 +40,15 @@ def count(kube: Kube, namespace: str) -> int | None:
         return int(_read(kube, first_pod(kube, namespace, "counter"), "/fetch")["value"])
     except (CommandError, TypeError):  # the value is None if the total is invalid
         return None
+
+
+def knows_totals(kube: Kube, namespace: str) -> bool:
+    """Return whether any replica knows the current totals. A replica answers a read only while it does."""
+    for pod in pods_of(kube, namespace, "counter"):
+        with suppress(CommandError):
+            _read(kube, pod, "/fetch")
+            return True
+    return False
 
 
 def raise_totals(kube: Kube, namespace: str, numbers: Mapping[str, int]) -> dict[str, Any]:

@@ -19,7 +19,7 @@ from cli.deployed import replicas
 from etcd import keys
 from ha_counter.errors import CommandError
 from tools.kube.kube import Kube
-from tools.kube.pod_http import first_pod
+from tools.kube.pod_http import first_pod, pods_of
 
 Total = int | Literal["invalid", "unknown"]
 
@@ -69,7 +69,7 @@ def read(kube: Kube, namespace: str, limit: int = 0) -> Totals:
                 {}, is_known=False, problem=f"Could not read the totals from the replicas or from etcd: {error}."
             )
         return Totals({"": count}, is_known=False, problem=f"The named counters can't be read: {error}.")
-    if count is None and stored.of("") != "invalid":
+    if count is None and stored.of("") != "invalid" and pods_of(kube, namespace, "counter"):
         problem = "The replicas don't answer, and may remember higher totals than etcd has."
         return replace(stored, is_known=bool(stored.by_name), problem=problem)
     # Releases without named counters store the count under other keys, so only their replicas can report it.

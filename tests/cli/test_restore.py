@@ -23,9 +23,9 @@ FLAGS = "--context prod --namespace ha-counter"
     ("words", "request_"),
     [
         (["latest"], ManualRequest("", RequestKind.CONTINUE)),
-        (["snapshot-1"], ManualRequest("", RequestKind.SNAPSHOT, "snapshot-1", back=True)),
+        (["snapshot-1", "--count=back"], ManualRequest("", RequestKind.SNAPSHOT, "snapshot-1", back=True)),
         (["snapshot-1", "--count=continue"], ManualRequest("", RequestKind.SNAPSHOT, "snapshot-1")),
-        (["--empty"], ManualRequest("", RequestKind.EMPTY, back=True)),
+        (["--empty", "--count=back"], ManualRequest("", RequestKind.EMPTY, back=True)),
     ],
 )
 @pytest.mark.usefixtures("backup")
@@ -134,16 +134,106 @@ def test_restore_warns_while_backup_loads_data(run, kube, backup, capsys):
     )
 
 
+SOURCES = pytest.mark.parametrize("source", ["snapshot-1", f"--file={__file__}", "--empty"])
+
+
+@SOURCES
+@pytest.mark.usefixtures("backup")
+def test_yes_alone_does_not_roll_back(run, kube, capsys, source):
+    assert run("restore", source, "--yes") == 1
+    error = capsys.readouterr().err
+    assert "  credit-notes  351 now, " in error
+    assert "pass --count back or --count continue" in error
+    assert kube.manual_requests == []
+
+
+@pytest.fixture
+def nothing_ahead(kube, backup):
+    backup.totals_in = Mock(return_value={**kube.totals, "deleted": 5})
+
+
+@pytest.mark.parametrize("has_replicas", [True, False])
+@pytest.mark.parametrize(("source", "is_back"), [("snapshot-1", True), (f"--file={__file__}", False)])
+@pytest.mark.usefixtures("nothing_ahead")
+def test_yes_alone_restores_if_nothing_goes_down(run, kube, source, is_back, has_replicas):
+    if not has_replicas:
+        delete_replicas(kube)
+    assert run("restore", source, "--yes") == 0
+    assert [request.back for request in kube.manual_requests] == [is_back]
+
+
+@pytest.mark.parametrize("unknown", ["etcd", "replicas", "snapshot", "bucket", "other history"])
+@pytest.mark.usefixtures("nothing_ahead")
+def test_yes_alone_stops_if_totals_are_unknown(run, kube, backup, capsys, unknown):
+    bucket = {"is_readable": False, "read_only": False, "has_other_history": unknown == "other history", "problem": ""}
+    if unknown == "etcd":
+        kube.totals = "no leader"
+    elif unknown == "replicas":
+        silence_replicas(kube)
+    elif unknown == "snapshot":
+        backup.totals_in.side_effect = SnapshotError("out of memory")
+    else:
+        backup.overview = Mock(return_value=backup.overview("") | {"offsite": bucket})
+        backup.totals_in_bucket = Mock(side_effect=SnapshotError("it is away"))
+    assert run("restore", "snapshot-1", "--yes") == 1
+    assert "pass --count back or --count continue" in capsys.readouterr().err
+    assert kube.manual_requests == []
+
+
+@pytest.mark.usefixtures("nothing_ahead", "other_history")
+def test_yes_alone_keeps_the_other_history(run, kube):
+    assert run("restore", "snapshot-1", "--yes") == 1
+    assert kube.manual_requests == []
+
+
+def delete_replicas(kube):
+    kube.delete(*kube.list("v1", "Pod", NAMESPACE, selector_of("counter")))
+
+
+def silence_replicas(kube):
+    kube.add_pod("counter", kube.ports[NAMESPACE, "etcd-backup-1", 8080])  # this server has no /fetch
+
+
+@SOURCES
+@pytest.mark.parametrize("lose_replicas", [delete_replicas, silence_replicas])
+@pytest.mark.usefixtures("backup")
+def test_continuing_needs_a_replica_that_remembers(run, kube, capsys, source, lose_replicas):
+    lose_replicas(kube)
+    assert run("restore", source, "--count=continue", "--yes") == 1
+    error = capsys.readouterr().err
+    assert "  credit-notes  351 now, " in error
+    assert f"`kubectl scale deployment counter-deployment --replicas=1 {FLAGS}`" in error
+    assert kube.manual_requests == []
+
+
+@SOURCES
+@pytest.mark.parametrize("stored", [{}, "no leader"], ids=["empty", "unreachable"])
+@pytest.mark.usefixtures("backup")
+def test_lost_etcd_is_restored_without_replicas(run, kube, source, stored):
+    delete_replicas(kube)
+    kube.totals = stored
+    assert run("restore", source, "--count=continue", "--yes") == 0
+
+
 @pytest.mark.usefixtures("backup")
 def test_restore_without_replicas_does_not_await_them(run, kube, capsys):
-    kube.delete(*kube.list("v1", "Pod", NAMESPACE, selector_of("counter")))
+    delete_replicas(kube)
     assert run("restore", "latest", "--yes") == 0
     assert "there were no replicas: run `pulumi up" in capsys.readouterr().err
 
 
 @pytest.mark.usefixtures("backup")
+def test_restore_does_not_await_terminated_replicas(run, kube, capsys, monkeypatch):
+    monkeypatch.setattr("cli.deployed.cluster_record.TIMEOUT", 0)
+    silence_replicas(kube)
+    kube.put({**kube.find("Pod", "counter-1"), "status": {"phase": "Failed"}})
+    assert run("restore", "latest", "--yes") == 0
+    assert "there were no replicas" in capsys.readouterr().err
+
+
+@pytest.mark.usefixtures("backup")
 def test_restore_with_yes_prints_what_is_lost(run, capsys):
-    assert run("restore", "snapshot-1", "--yes") == 0
+    assert run("restore", "snapshot-1", "--count=back", "--yes") == 0
     assert "  credit-notes  351 now, 311 in the snapshot\n" in capsys.readouterr().err
 
 
@@ -211,7 +301,7 @@ def test_restore_reads_standard_input(run, kube, backup, monkeypatch):
     uploads = []
     backup.upload = lambda parts: uploads.append(b"".join(parts)) or fake_backup.snapshot("uploaded", 1)
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(CONTENT)))
-    assert run("restore", "--file", "-", "--yes") == 0
+    assert run("restore", "--file", "-", "--count=back", "--yes") == 0
     assert (uploads, kube.manual_requests) == (
         [CONTENT],
         [ManualRequest("", RequestKind.SNAPSHOT, "uploaded", back=True)],

@@ -23,6 +23,6 @@ def test_restore_returns_to_exported_count(system, tmp_path):
     make("export", CLUSTER, FILE=str(file))
     system.get("/increment").raise_for_status()
     assert system.fetch_total() == exported_count + 1
-    make("restore", CLUSTER, FILE=str(file), YES="1")
+    make("restore", CLUSTER, FILE=str(file), COUNT="back", YES="1")
     system.wait_until_healthy()
     assert system.fetch_total() == exported_count

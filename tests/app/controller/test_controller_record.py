@@ -53,9 +53,10 @@ def test_record_of_earlier_release_lacks_newer_keys():
     assert parse_record(data) == replace(RECORD, claim_uids={}, divergence=Divergence())
 
 
-def test_handwritten_request_gets_default_values():
-    record = parse_record({"request": '{"id": "a", "wish": "empty"}'})
-    assert record == Record(request=ManualRequest("a", RequestKind.EMPTY, back=True))
+@pytest.mark.parametrize("wish", ['"empty"', '"snapshot", "snapshot": "old"'])
+@pytest.mark.parametrize(("ending", "is_back"), [("", False), (', "back": true', True)])
+def test_handwritten_request_rolls_back_only_explicitly(wish, ending, is_back):
+    assert parse_record({"request": f'{{"id": "a", "wish": {wish}{ending}}}'}).request.back == is_back
 
 
 @pytest.mark.parametrize(

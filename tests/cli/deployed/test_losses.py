@@ -8,7 +8,7 @@ from cli.deployed import totals
 from cli.deployed.losses import describe_current, describe_difference
 from cli.deployed.totals import Totals
 from cli.deployment import Deployment
-from tests.app.fake_http_server import FakeHttpServer, json_answer
+from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
 from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment
 
 NO_REPLICA = "The replicas don't answer, and may remember higher totals than etcd has."
@@ -17,16 +17,15 @@ NO_TOTALS = "Could not read the totals from the replicas or from etcd: no leader
 
 @pytest.fixture
 def deploy():
-    """Return a factory for a deployment with `stored` in etcd, and a replica with `count` unless it is None."""
+    """Return a factory for a deployment with `stored` in etcd, and a replica with `count`, or an error for None."""
     with ExitStack() as stack:
 
         def deploy(stored, count):
             kube = FakeDeployment()
             kube.totals = stored
             kube.add_pod("etcd", local_port=0)
-            if count is not None:
-                replica = stack.enter_context(FakeHttpServer({"GET /fetch": json_answer({"value": count})}))
-                kube.add_pod("counter", replica.port)
+            answer = Answer(b"", status=503) if count is None else json_answer({"value": count})
+            kube.add_pod("counter", stack.enter_context(FakeHttpServer({"GET /fetch": answer})).port)
             return Deployment(kube, NAMESPACE)
 
         yield deploy
