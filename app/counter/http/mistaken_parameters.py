@@ -7,7 +7,7 @@ cache busters and ad trackers add parameters.
 
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 from difflib import get_close_matches
 from typing import Any
 from urllib.parse import parse_qsl, unquote_plus
@@ -62,7 +62,8 @@ _SEPARATOR = re.compile(r"[&?;]|(?:\\|%5C)u0026", re.IGNORECASE)
 _LOOSE_PARAMETER = re.compile(r"(?:\W|amp;)*([A-Za-z][A-Za-z_-]{0,30})\W+(.*)", re.DOTALL)
 
 # The parameters of a multipart form's Content-Type, and of each part's Content-Disposition. Quotes are optional.
-_BOUNDARY = re.compile(r';\s*boundary="?([^";]{1,70})', re.IGNORECASE)
+# A comma separates the values of a repeated Content-Type.
+_BOUNDARY = re.compile(r';\s*boundary="?([^";,]{1,70})', re.IGNORECASE)
 _PART_NAME = re.compile(r';\s*name="?([^";\r]+)', re.IGNORECASE)
 
 
@@ -85,10 +86,7 @@ def reject_mistaken_parameters(environ: Mapping[str, Any], body: bytes) -> None:
             description=f"The URL has {f'{name}={value}'[:MAX_QUOTED]!r}, but the parameter is called "
             f"`{intended}`: ?{intended}=N.{' The value is then at least N + 1.' if intended == 'above' else ''}"
         )
-    # A client that puts `by` in the URL knows where parameters belong, so its body must have another purpose.
-    if not body or "by" in names:
-        return
-    if misplaced := _parameter_in_body(body, environ.get("CONTENT_TYPE", "")):
+    if body and (misplaced := _parameter_in_body(body, environ.get("CONTENT_TYPE", ""), names)):
         raise falcon.HTTPBadRequest(
             description=f"`{misplaced}` is in the body, but belongs in the URL: ?{misplaced}=N."
         )
@@ -133,14 +131,15 @@ def _intended_parameter(name: str, *, is_alone: bool) -> str | None:
     return next(iter(get_close_matches(plain_name, ["limit", "above"], cutoff=_MIN_SIMILARITY)), None)
 
 
-def _parameter_in_body(body: bytes, content_type: str) -> str | None:
-    """Return the name of a parameter that the client has put into the body, or None if the body has another purpose."""
+def _parameter_in_body(body: bytes, content_type: str, names_in_url: Set[str]) -> str | None:
+    """Return the name of a parameter that is only in the body, or None if there is none."""
     content = _content(body, content_type)
     # `axios.post(url, {params: {by: 10}})` sends its options as the body.
     options = content.get("params") if isinstance(content, dict) else None
     for fields in (content, options):
         if isinstance(fields, dict):
             numbers: set[str] = {name.lower() for name, value in fields.items() if _is_whole_number(value)}
+            numbers -= names_in_url
             if "by" in numbers:
                 return "by"
             # Many webhooks have a `limit` or an `above` among other fields.
@@ -156,7 +155,7 @@ def _content(body: bytes, content_type: str) -> object:
     except (ValueError, RecursionError):
         pass
     text = body.decode(errors="replace")
-    if content_type.lower().startswith("multipart/form-data"):
+    if "multipart/form-data" in content_type.lower():
         return _multipart_fields(text, content_type)
     return dict(parse_qsl(text, keep_blank_values=True))
 

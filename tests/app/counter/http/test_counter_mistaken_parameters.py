@@ -100,9 +100,32 @@ def test_other_bodies_are_ignored(client, content_type, body):
     assert post(client, "", content_type, body).json["value"] == 1
 
 
-@pytest.mark.parametrize("body", [{"event": "order", "by": "alice"}, {"by": 10}, {"limit": 500}])
-def test_body_is_ignored_if_url_has_by(client, body):
-    assert post(client, "by=2", JSON, json.dumps(body)).json["value"] == 2
+@pytest.mark.parametrize(
+    ("query", "body", "misplaced"),
+    [
+        ("by=2", '{"limit": 1}', "limit"),
+        ("by=2", "by=2&limit=1", "limit"),
+        ("by=2", '{"params": {"limit": 1}}', "limit"),
+        ("by=2&limit=9", '{"limit": 9, "above": 5}', "above"),
+    ],
+)
+def test_parameter_that_the_url_lacks_is_refused(client, replica, query, body, misplaced):
+    result = post(client, query, body=body)
+    assert (result.status_code, replica.epoch_state.totals) == (400, {})
+    assert result.json["message"].startswith(f"`{misplaced}` is in the body")
+
+
+@pytest.mark.parametrize(
+    ("query", "body"),
+    [
+        ("by=2", {"event": "order", "by": "alice"}),
+        ("by=2", {"event": "order", "by": 10, "limit": 1}),
+        ("by=2", {"by": 10}),
+        ("by=2&limit=9", {"by": 2, "limit": 9}),
+    ],
+)
+def test_webhook_or_copy_of_the_url_counts(client, query, body):
+    assert post(client, query, JSON, json.dumps(body)).json["value"] == 2
 
 
 @pytest.mark.parametrize(

@@ -174,9 +174,13 @@ def test_key_that_connection_names_counts_once(connection, replica, name):
     assert replica.epoch_state.total_of("").value == 1
 
 
-def test_repeated_content_type_still_reveals_mistakes(connection):
+FORM_TYPE = b"Content-Type: multipart/form-data; boundary=a\r\n"
+JSON_TYPE = b"Content-Type: application/json\r\n"
+
+
+@pytest.mark.parametrize("types", [FORM_TYPE * 2, JSON_TYPE + FORM_TYPE, FORM_TYPE + JSON_TYPE])
+def test_repeated_content_type_still_reveals_mistakes(connection, types):
     form = b'--a\r\nContent-Disposition: form-data; name="by"\r\n\r\n5\r\n--a--\r\n'
-    types = b'Content-Type: multipart/form-data; boundary="a"\r\n' * 2
     assert list(statuses(connection, POST + types + b"Content-Length: %d\r\n\r\n" % len(form) + form)) == [400]
 
 
