@@ -75,6 +75,9 @@ class Settings(EtcdSettings):
     offsite_access_key_id: str = variable("OFFSITE_ACCESS_KEY_ID", str.strip, "the bucket's access key ID", "")
     offsite_secret_access_key: str = variable("OFFSITE_SECRET_ACCESS_KEY", str.strip, "the secret access key", "")
     offsite_owner: str = variable("OFFSITE_OWNER", _matching(_STACK), "this deployment's PROJECT/STACK", "")
+    offsite_namespace: str = variable(
+        "OFFSITE_NAMESPACE", str, "the only namespace in which this pod may use the bucket (default: any)", ""
+    )
     offsite_former_owner: str = variable(
         "OFFSITE_FORMER_OWNER", _matching(_STACK), "the PROJECT/STACK whose bucket this one takes over, if any", ""
     )

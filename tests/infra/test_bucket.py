@@ -120,7 +120,7 @@ def test_service_account_replaces_key_without_api_access():
     pod = run.find(DEPLOYMENT, "etcd-backup").inputs["spec"]["template"]["spec"]
     variables = [each["name"] for each in pod["containers"][0]["env"] if each["name"].startswith(("OFFSITE", "AWS"))]
     assert (pod["serviceAccountName"], pod["automountServiceAccountToken"]) == ("bucket-writer", False)
-    assert variables == ["OFFSITE_URL", "OFFSITE_OWNER"]
+    assert variables == ["OFFSITE_URL", "OFFSITE_OWNER", "OFFSITE_NAMESPACE"]
     assert pod["securityContext"]["fsGroup"] == pod["securityContext"]["runAsGroup"]  # makes EKS's token readable
     assert "offsite" not in [each.name for each in run.resources]
 

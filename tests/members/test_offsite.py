@@ -57,6 +57,8 @@ def start(start_backup, garage, monkeypatch):
             "offsite_access_key_id": garage.access_key_id,
             "offsite_secret_access_key": garage.secret_access_key,
             "offsite_owner": "numbers/prod",
+            "namespace": "prod",
+            "offsite_namespace": "prod",
         }
         endpoints = endpoints or [Endpoint("127.0.0.1", next(unused_ports()))]
         backup = start_backup(endpoints, volume or secrets.token_hex(4), **settings | changes)
@@ -196,6 +198,26 @@ def test_only_an_empty_bucket_allows_an_empty_epoch(start):
     backup = start()
     wait_until(lambda: not bucket_of(backup)["may_have_count"], "backup has read the bucket")
     assert backup.overview()["snapshots"] == []
+
+
+@pytest.mark.parametrize("is_counting", [False, True], ids=["starting", "counting"])
+def test_copy_in_another_namespace_avoids_the_bucket(running, start, objects, is_counting):
+    running.backup.close()
+    before = objects.list().collect()
+
+    copy = start(running.endpoints if is_counting else (), namespace="staging", offsite_namespace="prod")
+    running.write(invoices=90_000)
+
+    problem = wait_for_problem(copy, "another stack owns the bucket")
+    assert "in the namespace prod, but run in staging" in problem
+    with pytest.raises(SnapshotError, match="render a stack of its own"):
+        copy.totals_in_bucket()
+    if is_counting:
+        copy.take_snapshot("request")
+    else:
+        assert_no_epoch_begins_empty(copy)
+    copy.close()
+    assert objects.list().collect() == before
 
 
 def test_old_copy_of_volume_gets_newer_journal(running, start, tmp_path):

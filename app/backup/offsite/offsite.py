@@ -65,7 +65,7 @@ class Offsite:
         self._downloader = Downloader(settings, self._bucket, snapshots, write_lock)
         self._owner, self._former_owner = settings.offsite_owner, settings.offsite_former_owner
         self._is_read_only = settings.offsite_read_only
-        self._namespace = settings.namespace
+        self._namespace, self._rendered_namespace = settings.namespace, settings.offsite_namespace
         self._history = History(snapshots)
         self._snapshots = snapshots
         self._recent_snapshot = recent_snapshot
@@ -117,6 +117,7 @@ class Offsite:
 
     def read_totals(self) -> dict[str, int | None]:
         """Return the bucket's current totals, keyed by counter name. Raises FAILURES."""
+        self._check_namespace()
         stored_snapshots = self._bucket.snapshots(since=BEGINNING)
         self._check_owner(next(iter(stored_snapshots), None))
         return self._downloader.read_totals(stored_snapshots)
@@ -213,6 +214,7 @@ class Offsite:
 
         OffsiteError is also raised if those objects belong to another history.
         """
+        self._check_namespace()
         try:
             # An operator or a lifecycle rule may have deleted the snapshot that was the newest at the last check.
             stored_snapshots = self._newest and self._bucket.snapshots(since=self._newest.version)
@@ -234,6 +236,17 @@ class Offsite:
                 "totals. To keep the other deployment instead, see docs/recovery.md#merge-two-deployments"
             )
             raise OffsiteError(Reason.OTHER_DEPLOYMENT, add_flags(advice, {"--namespace": self._namespace}))
+
+    def _check_namespace(self) -> None:
+        """Raise OffsiteError in a copy of another namespace's manifests, which would pass for the bucket's owner."""
+        if self._rendered_namespace not in ("", self._namespace):
+            raise OffsiteError(
+                Reason.OTHER_STACK,
+                f"these manifests were rendered for {self._owner} in the namespace {self._rendered_namespace}, but run "
+                f"in {self._namespace}, so they neither read nor write {self._bucket.url}. For another environment, "
+                f"render a stack of its own, with `namespace` {self._namespace} and another offsiteUrl. If this is the "
+                f"stack's only deployment, set its `namespace` to {self._namespace}, and render it again",
+            )
 
     def _check_owner(self, newest: StoredSnapshot | None) -> None:
         """Raise OffsiteError if this stack must not use the bucket, judging by the owner of its newest snapshot."""

@@ -103,6 +103,7 @@ class Deployment:
             offsite_former_owner=newest.owner if newest else "",
             offsite_read_only=self.is_rehearsal,
             namespace="",
+            offsite_namespace="",
         )
         with patch.multiple(offsite, Bucket=lambda _: self._bucket, Downloader=lambda *_: self):
             self._offsite = offsite.Offsite(
