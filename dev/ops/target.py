@@ -139,13 +139,13 @@ def _reject_ambiguous_cluster(stack: str, context: str) -> None:
 
 
 def local_target(stack: str, layout: Layout) -> Target:
-    """Return the target for a stack in a local cluster, whose context, registry and network override the config."""
-    return Target(_local_config(stack, layout.name, layout.registry, str(layout.node_network)), layout)
+    """Return the target for a stack in a local cluster, whose context and registry override the config."""
+    return Target(_local_config(stack, layout.name, layout.registry), layout)
 
 
-def _local_config(stack: str, cluster_name: str, registry: str = "localhost", node_networks: str = "") -> StackConfig:
+def _local_config(stack: str, cluster_name: str, registry: str = "localhost") -> StackConfig:
     # `kubeconfig` is empty because the environment variable KUBECONFIG points to the cluster's file.
-    overrides = {"context": cluster_name, "kubeconfig": "", "registry": registry, "nodeNetworks": node_networks}
+    overrides = {"context": cluster_name, "kubeconfig": "", "registry": registry}
     return stack_config.load(stack, overrides)
 
 

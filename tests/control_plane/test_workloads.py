@@ -37,8 +37,11 @@ def test_drain_evicts_no_pod_while_none_is_ready(stack, workload):
 
 
 @pytest.mark.parametrize("name", ["controller", "backup"])
-def test_update_runs_although_lost_node_keeps_old_pod(stack, name):
-    workload = f"etcd-{name}"
+def test_update_runs_although_lost_node_keeps_old_pod(new_stack, name):
+    stack, workload = new_stack, f"etcd-{name}"
+    for zone in "abc":
+        stack.nodes.add(zone)
+    stack.up(nodeNetworks="10.0.0.0/24")  # otherwise the backup pod waits for the NFS server's node
     [lost] = stack.pods(workload)
     stack.nodes.lose(lost.node)
     # Kubernetes also deletes the pod once its node has been lost for a while. Without a kubelet, the pod stays

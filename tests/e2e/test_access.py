@@ -22,7 +22,7 @@ REACHED_BY = {
     "etcd-controller 8082": {"counter", *OUTSIDE},
     "etcd-backup 8080": {"etcd", "etcd-controller"},
     "etcd-backup 8082": {"counter", *OUTSIDE},
-    "nfs 2049": {NODE},
+    "nfs 2049": set(),
     f"{STRANGER} 9000": OUTSIDE,
 }
 
@@ -75,7 +75,8 @@ sys.stdin.read()
 def test_idle_connections_do_not_block_probes(system):
     pods = {**{workload: system.pods(workload)[0] for workload in WORKLOADS}, "nfs": system.nfs.pods("nfs")[0]}
     ports = ["counter 8082", "etcd-controller 8082", "etcd-backup 8082", "etcd 2381"]
-    in_node = nsenter_command(system.layout.nodes[0])
+    [nfs_node] = [node for node in system.layout.nodes if node.name == pods["nfs"]["spec"]["nodeName"]]
+    in_node = nsenter_command(nfs_node)  # the NFS server admits no other node
     command = [*in_node, "python3", "-c", HOLD_CONNECTIONS, *(address(pods, port) for port in [*ports, "nfs 2049"])]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         assert holder.stdout.readline() == b"connected\n"

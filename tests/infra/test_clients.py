@@ -80,7 +80,7 @@ def test_client_and_other_mistakes_are_reported_together():
         ({"clients": {"shop": SHOP}, "service_type": "LoadBalancer", "snapshot_volume": "claim"}, []),
         ({"clients": {"shop": SHOP}, "node_networks": "10.0.0.0/24"}, []),
         ({"clients": {"shop": SHOP}, "node_networks": "10.0.0.0/24,0.0.0.0/0"}, ["NFS"]),
-        ({"clients": {"shop": SHOP}, "etcd_tls": False}, ["NFS", "etcdTls"]),
+        ({"clients": {"shop": SHOP}, "etcd_tls": False}, ["etcdTls"]),
     ],
 )
 def test_access_without_token_causes_warnings(changes, words):

@@ -22,7 +22,7 @@ def test_local_cluster_provides_kubeconfig_engine_and_registry():
         target_of(arguments("--cluster=e2e"))
     layout = find_or_create("e2e")
 
-    overrides = {"context": "e2e", "kubeconfig": "", "registry": "localhost:5001", "nodeNetworks": "10.201.0.0/25"}
+    overrides = {"context": "e2e", "kubeconfig": "", "registry": "localhost:5001"}
     assert target_of(arguments("--cluster=e2e")) == Target(stack_config.load("dev", overrides), layout)
     assert os.environ["KUBECONFIG"] == str(layout.kubeconfig)
     assert os.environ["DOCKER_HOST"] == f"unix://{layout.docker_socket}"

@@ -30,8 +30,8 @@ def warnings(settings: Settings, nodes: Sequence[Node]) -> Iterator[str]:
     if missing:
         yield (
             "nodeNetworks lacks addresses from which nodes reach pods on other nodes, so the backup service may be "
-            f"unable to mount its volume: set it to {','.join([settings['node_networks'], *missing])!r}, or set "
-            "snapshotVolume to claim"
+            f"unable to mount its volume: set it to {','.join([settings['node_networks'], *missing])!r}, or "
+            "remove it"
         )
 
 

@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from ha_counter.kube.cluster import Cluster, Object, describe, is_ready
+from ha_counter.kube.objects import list_pods
+from ha_counter.names import Workload
 
 KINDS = ("Deployment", "StatefulSet")
 
@@ -21,6 +23,20 @@ _VAGUE_WARNING = re.compile(r"Error: \w+$|Unable to attach or mount volumes")
 # server starts.
 _NO_NFS_CLIENT = re.compile(r"-t nfs.*(bad option|unknown filesystem type|No such device|not supported)", re.DOTALL)
 _NFS_ADVICE = "where nodes can't mount NFS, set `snapshotVolume` to `claim` or `none`"
+
+# The scheduler's reasons for the two pods that must share a node (`resources/colocation.py`), and the remedies.
+_COLOCATION_ADVICE = {
+    Workload.BACKUP: (
+        re.compile("Insufficient|Too many pods"),
+        "this pod needs room on the NFS server's node. Move other pods away from that node, lower `backupCpuRequest` "
+        "or `backupMemoryRequest`, or set `nodeNetworks`, which lets it run on any node. See "
+        "docs/placement.md#the-backup-service-and-the-nfs-server",
+    ),
+    Workload.NFS: (
+        re.compile("didn't match pod affinity"),
+        "this pod waits for the backup pod's node. To move both, delete the backup pod, and then this one",
+    ),
+}
 
 
 def problems(cluster: Cluster, namespace: str, selector: str) -> Iterator[str]:
@@ -89,17 +105,28 @@ def reasons(cluster: Cluster, live: Object) -> Iterator[str]:
             message = event["message"]
             if "exceeded quota" in message and _has_stopping_pod(cluster, live):
                 continue  # that pod is about to free its share of the quota
-            advice = f" ({_NFS_ADVICE})" if _NO_NFS_CLIENT.search(message) else ""
-            yield f"{item['metadata']['name']}: {' '.join(message.split())}{advice}"
+            advice = _advice(message, item)
+            yield f"{item['metadata']['name']}: {' '.join(message.split())}{f' ({advice})' if advice else ''}"
     for pod in pods:
         yield from _last_failures(pod)
     for name in [pod["metadata"]["name"] for pod in pods if _is_stuck_on_old_revision(live, pod)]:
         yield f"{name}: Kubernetes does not update it; run `kubectl delete pod {name} --namespace {namespace}`"
 
 
+def _advice(message: str, subject: Object) -> str:
+    """Return the remedy for the problem in an event's message, or "" if none is known."""
+    if _NO_NFS_CLIENT.search(message):
+        return _NFS_ADVICE
+    if "podAffinity" in subject["spec"].get("affinity", {}):
+        for workload, (reason, advice) in _COLOCATION_ADVICE.items():
+            if workload.selector.items() <= subject["metadata"]["labels"].items() and reason.search(message):
+                return advice
+    return ""
+
+
 def _has_stopping_pod(cluster: Cluster, live: Object) -> bool:
     """Return whether one of a workload's pods is terminating, and is still within its grace period."""
-    pods = cluster.list("v1", "Pod", live["metadata"]["namespace"], _selector(live))
+    pods = list_pods(cluster, live["metadata"]["namespace"], _selector(live))
     return any("deletionTimestamp" in pod["metadata"] and remaining_grace(pod) > 0 for pod in pods)
 
 
@@ -170,9 +197,7 @@ def is_pulling(cluster: Cluster, live: Object) -> bool:
 
 
 def _unready(cluster: Cluster, live: Object) -> list[Object]:
-    return [
-        pod for pod in cluster.list("v1", "Pod", live["metadata"]["namespace"], _selector(live)) if not is_ready(pod)
-    ]
+    return [pod for pod in list_pods(cluster, live["metadata"]["namespace"], _selector(live)) if not is_ready(pod)]
 
 
 def _selector(live: Object) -> str:

@@ -22,10 +22,10 @@ def exposure_warnings(settings: Settings) -> Iterator[str]:
             yield "a LoadBalancer is usually public, and everybody who reaches it can count. Set `clients`"
         return
     networks = settings["node_networks"].split(",")
-    if settings["snapshot_volume"] == "server" and any(not each or each.endswith("/0") for each in networks):
+    if settings["snapshot_volume"] == "server" and any(each.endswith("/0") for each in networks):
         yield (
-            "every pod reaches the NFS server, and can read and change the snapshots without a token. Set "
-            "`nodeNetworks`, or set `snapshotVolume` to claim"
+            "every pod reaches the NFS server, and can read and change the snapshots without a token. Remove "
+            "`nodeNetworks`, or narrow it to the nodes"
         )
     if not settings["etcd_tls"]:
         yield (

@@ -99,7 +99,7 @@ KEYS = {
         matching('the name of a PriorityClass, or "" for the cluster\'s default', f"|{HOST}"), is_inspected=True
     ),
     "nodeNetworks": Key(
-        Rule('networks like "10.0.0.0/24,10.0.1.0/24", or "" for all', are_networks), is_inspected=True
+        Rule('networks like "10.0.0.0/24,10.0.1.0/24", or "" for none', are_networks), is_inspected=True
     ),
     "monitoring": Key(one_of("none", "annotations", "operator"), is_structural=True),
     "imageDelivery": Key(one_of("push", "load", "existing"), is_structural=True, is_inspected=True),

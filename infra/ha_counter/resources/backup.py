@@ -13,6 +13,7 @@ from ha_counter.config import sizing
 from ha_counter.config.quantities import in_bytes
 from ha_counter.config.settings import Settings
 from ha_counter.names import PORTS, Workload
+from ha_counter.resources import colocation
 from ha_counter.resources.endpoints import Endpoints
 from ha_counter.resources.pods import env_from_cpu_limit, env_from_pod, http_probe, pod_template, tcp_probe
 from ha_counter.resources.shared import SharedArgs, labels, unprotected
@@ -112,6 +113,8 @@ def _bucket_variables(settings: Settings) -> dict[str, str]:
         "AWS_SERVER_SIDE_ENCRYPTION": "aws:kms" if kms_key else encryption,
         "AWS_SSE_KMS_KEY_ID": kms_key,
         "OFFSITE_OWNER": own_name(),
+        # A Kustomize overlay changes the namespace of rendered manifests, but not this value.
+        "OFFSITE_NAMESPACE": settings["namespace"],
         "OFFSITE_FORMER_OWNER": settings["offsite_former_owner"],
         "OFFSITE_READ_ONLY": "true" if settings["offsite_read_only"] else "",
     }
@@ -145,7 +148,7 @@ def _pods(
     return pod_template(
         shared,
         Workload.BACKUP,
-        labels=_LABELS,
+        labels={**_LABELS, **colocation.labels(shared.settings)},
         annotations={**endpoints.annotation, **(_restart_with(access_keys) if access_keys else {})},
         env={
             "MY_POD_NAME": env_from_pod("metadata.name"),
@@ -174,6 +177,7 @@ def _pods(
         readiness=http_probe("/healthz", every=3, failures=3, timeout=3),
         liveness=tcp_probe(),
         grace_seconds=30,
+        affinity=colocation.backup_affinity(shared.settings),
         has_fast_failover=True,
         # EKS adds its own token volume, so the pod needs no token for the Kubernetes API. The name is always set,
         # because Kubernetes keeps a name that is removed (https://github.com/kubernetes/kubernetes/issues/72519).

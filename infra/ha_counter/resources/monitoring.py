@@ -20,6 +20,7 @@ class Monitoring(pulumi.ComponentResource):
         specs = {
             "PodMonitor": {
                 "selector": {"matchLabels": PART_OF},
+                # The operator drops terminated pods, because `filterRunning` is on by default.
                 "podMetricsEndpoints": [{"port": "metrics"}],
                 # The alert rules distinguish pods by these labels.
                 "podTargetLabels": ["app.kubernetes.io/name", *PART_OF],

@@ -12,6 +12,7 @@ from pulumi_kubernetes.meta.v1 import LabelSelectorArgs, ObjectMetaArgs
 from pulumi_kubernetes.networking import v1 as networking
 
 from ha_counter.names import PORTS, Workload
+from ha_counter.resources import colocation
 from ha_counter.resources.images import make_pull_secrets
 from ha_counter.resources.namespaces import make_namespace
 from ha_counter.resources.pods import pod_template
@@ -102,22 +103,17 @@ class NfsServer(pulumi.ComponentResource):
 
 
 def _nfs_only(shared: SharedArgs) -> networking.NetworkPolicySpecArgs:
-    """Allow only NFS traffic, and only from `nodeNetworks`. If that setting is empty, allow any source.
-
-    The clients are the nodes, which mount the volume for their pods. A policy can select nodes only by address.
-    """
+    """Allow only NFS traffic, and only from `nodeNetworks`. The server's own node needs no rule (`colocation.py`)."""
     clients = [
         networking.NetworkPolicyPeerArgs(ip_block=networking.IPBlockArgs(cidr=network))
         for network in shared.settings["node_networks"].split(",")
         if network
     ]
-    nfs = networking.NetworkPolicyIngressRuleArgs(
-        ports=[networking.NetworkPolicyPortArgs(port=_PORT)], from_=clients or None
-    )
+    nfs = networking.NetworkPolicyIngressRuleArgs(ports=[networking.NetworkPolicyPortArgs(port=_PORT)], from_=clients)
     return networking.NetworkPolicySpecArgs(
         pod_selector=LabelSelectorArgs(match_labels=Workload.NFS.own_pods),
         policy_types=["Ingress", "Egress"],
-        ingress=[nfs],
+        ingress=[nfs] if clients else None,  # a rule without clients would admit everybody
     )
 
 
@@ -125,12 +121,14 @@ def _pods(shared: SharedArgs) -> core.PodTemplateSpecArgs:
     return pod_template(
         shared,
         Workload.NFS,
-        labels=_LABELS,
+        labels={**_LABELS, **colocation.labels(shared.settings)},
         env={},
         startup=_probe(every=1, failures=60),
         readiness=_probe(every=10, failures=2),
         liveness=_probe(every=30, failures=3),
+        pre_stop=colocation.nfs_pre_stop(shared.settings),
         grace_seconds=30,
+        affinity=colocation.nfs_affinity(shared.settings),
         mounts={"data": "/data"},
         # For the server's PID file, and for a file with which it tests locking.
         scratch={"/run": "16Mi", "/tmp": "16Mi"},

@@ -74,6 +74,7 @@ def pod_template(
     scratch: Mapping[str, pulumi.Input[str]] = {},  # size limits of emptyDir volumes, by mount path
     scratch_request: pulumi.Input[int] = 0,  # bytes of ephemeral storage to request for `scratch`
     spread: Spread | None = None,
+    affinity: core.AffinityArgs | None = None,  # for a pod without `spread`
     has_fast_failover: bool = False,
     service_account: pulumi.Input[str] | None = None,  # only the controller gets its token for the Kubernetes API
     security: core.PodSecurityContextArgs = RESTRICTED,
@@ -153,7 +154,7 @@ def pod_template(
             containers=[container],
             image_pull_secrets=[core.LocalObjectReferenceArgs(name=name) for name in shared.pull_secrets] or None,
             topology_spread_constraints=spread.constraints if spread else None,
-            affinity=spread.affinity if spread else None,
+            affinity=spread.affinity if spread else affinity,
             termination_grace_period_seconds=grace_seconds,
             node_selector=shared.node_selector.apply(lambda of_images: {**of_images, **node_labels}),
             volumes=all_volumes or None,
