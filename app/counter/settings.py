@@ -23,6 +23,12 @@ class Settings(EtcdSettings):
         "the file descriptor of an inherited socket to serve on, in place of PORT (default: none)",
         "0",
     )
+    log_folder: str = variable(
+        "LOG_FOLDER",
+        str,
+        "without Kubernetes, the folder with the members' logs, to which /status then refers (default: none)",
+        "",
+    )
     peer_port: int = variable(
         "PEER_PORT", parse_port, "the TCP port that receives batches from other replicas (default: 8081)", "8081"
     )

@@ -144,6 +144,7 @@ def _replica(number: int, port: int, members: Sequence[int], folder: Path, liste
         "MY_POD_IP": LOCALHOST,
         "LISTEN_IP": LOCALHOST,
         "LISTEN_FD": str(listener.fileno()),
+        "LOG_FOLDER": str(folder.absolute()),
         "PORT": str(listener.getsockname()[1]),
         "PEER_PORT": str(port + 1),
         "METRICS_PORT": str(port + 2),

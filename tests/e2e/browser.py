@@ -9,12 +9,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import pytest
 from axe_core_python.selenium import Axe  # type: ignore[import-untyped]  # it ships no types
 from selenium.webdriver import Chrome, ChromeOptions, ChromeService, Keys
 from selenium.webdriver.common.by import By
 from selenium.webdriver.remote.webelement import WebElement
 
 from local.machine import packages
+from tools import locks
+from tools.folders import cache_root
 
 # The font is needed for the screenshots in the documentation.
 _PACKAGES = ["chromium", "chromium-driver", "fonts-inter"]
@@ -26,11 +29,17 @@ _FLAGS += ["--disable-background-networking", "--disable-component-update", "--d
 DESKTOP = (1280, 960)
 PHONE = (375, 1180)
 
+# The page's state if it has found no problem.
+HEALTHY = "etcd is healthy, and this replica can count"
+
 
 def install() -> None:
-    """Install the missing packages. Raises CommandError."""
-    if shutil.which("chromedriver") is None:
-        packages.install(_PACKAGES)
+    """Install the missing packages, or skip the test if that is not possible. Raises CommandError."""
+    with locks.held(cache_root() / "browser.lock"):  # pytest has several workers
+        if shutil.which("chromedriver") is None:
+            if os.geteuid() != 0 or shutil.which("apt-get") is None:
+                pytest.skip("install Debian's chromium and chromium-driver, or run `make slow` as root")
+            packages.install(_PACKAGES)
 
 
 @dataclass(frozen=True)

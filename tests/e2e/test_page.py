@@ -15,7 +15,7 @@ from selenium.webdriver.common.by import By
 
 from chaos.faults import leader
 from counter.http.access import token_hash
-from tests.e2e.browser import DESKTOP, PHONE, opened
+from tests.e2e.browser import DESKTOP, HEALTHY, PHONE, opened
 from tests.members.local_run import running
 from tests.ports import unused_port
 from tools import etcd_programs
@@ -66,7 +66,7 @@ def test_page_counts_clicks_and_follows_total(system, tmp_path):
     count = system.fetch_total()
     with opened(system.address, tmp_path / "browser") as page:
         wait_for("the count on the page", lambda: page.count() == count)
-        wait_for("that all is well", lambda: page["state"] == "All is well")
+        wait_for("no problem", lambda: page["state"] == HEALTHY)
         system.get("/increment").raise_for_status()
         wait_for("one more, without a reload", lambda: page.count() == count + 1)
 
@@ -96,7 +96,7 @@ def test_button_counts_what_the_field_shows(system, tmp_path):
     unnamed, invoices, typed = totals()
     with opened(f"{system.address}/#invoices/2026", tmp_path / "browser") as page:
         page.button().click()
-        wait_for("the refusal of the name", lambda: page["message"].startswith("Not counted: a counter's name has"))
+        wait_for("the refusal of the name", lambda: page["message"] == "Not counted: the name is invalid.")
 
         page.driver.get(f"{system.address}/#invoices")
         page.driver.set_network_conditions(latency=150, throughput=1 << 20)
@@ -178,19 +178,23 @@ def test_refused_retry_may_have_been_counted(address_with_clients, tmp_path):
 @pytest.mark.skipif(not PICTURES, reason="`make pictures` takes them")
 def test_page_shows_lost_leader(system, tmp_path):
     pictures = Path(PICTURES or tmp_path)
-    with opened(system.address, tmp_path / "browser") as page, counting(system, seconds=300):
-        wait_for("that all is well", lambda: page["state"] == "All is well")
+    for name, total in {"invoices": 7001, "orders": 43, "tickets": 1250}.items():
+        system.get(f"/increment/{name}?by={total}").raise_for_status()
+    # Count for longer than the chart shows, because the peak of the increments above would flatten it.
+    with opened(system.address, tmp_path / "browser") as page, counting(system, seconds=315):
+        page.emulate_screen(size=(DESKTOP[0], 1040))
+        wait_for("no problem", lambda: page["state"] == HEALTHY)
         page.driver.save_screenshot(str(pictures / "page.png"))
-        page.emulate_screen(dark=True)
+        page.emulate_screen(dark=True, size=(DESKTOP[0], 1040))
         page.driver.save_screenshot(str(pictures / "page-dark.png"))
         # End the screenshot below the members, because the controller's message would be cut off.
-        page.emulate_screen(size=(DESKTOP[0], 830))
+        page.emulate_screen(size=(DESKTOP[0], 920))
         lost = leader(system)["metadata"]["name"]
         system.kubectl("delete", "pod", lost, "--wait=false")
         wait_for("that it is down", lambda: f"{lost} did not answer in time." in page["state"])
         wait_for("another leader", lambda: "leads" in page["members"])
         page.driver.save_screenshot(str(pictures / "page-degraded.png"))
-        wait_for("that all is well", lambda: page["state"] == "All is well")
+        wait_for("no problem", lambda: page["state"] == HEALTHY)
 
 
 def assert_accessible(page):

@@ -83,11 +83,15 @@ class StatusReader:
         backup = _result_before(deadline, backup_future) or {}
         certificates = {owner: _result_before(deadline, future) for owner, future in certificate_futures.items()}
         certificates |= {"the controller": _deadlines_in(controller), "the backup service": _deadlines_in(backup)}
+        log_folder = self._settings.log_folder
+        local_member = "{0.host}:{0.port}".format(self._settings.etcd_endpoints[0]) if log_folder else ""
         troubles = [
             *self._certificate_problems(certificates),
-            *problems.of_replica(can_count=self._replica.can_count, has_read_count=totals is not None),
-            *problems.of_members(members),
-            *problems.of_counters(self._replica.epoch_state.invalid_totals),
+            *problems.of_replica(
+                can_count=self._replica.can_count, has_read_count=totals is not None, log_folder=log_folder
+            ),
+            *problems.of_members(members, log_folder),
+            *problems.of_counters(self._replica.epoch_state.invalid_totals, local_member),
             *problems.of_room(self._replica.room.used_share),
             *problems.of_controller(controller),
             *(problems.of_backup(backup) if backup_url else ()),

@@ -1,10 +1,15 @@
-// Polls `/status` once a second, and displays it. The button sends an increment.
+// Polls `/status` and the selected counter's total once a second, and displays them. The button sends an increment.
 // If the counter requires a token, the page prompts for one, and shows only what that token's client may read.
 
 const INTERVAL = 1000; // ms between polls, and between retries
 const TIMEOUT = 4000; // ms to wait for a response
 const CHART_PERIOD = 300; // seconds of history that the chart shows
-const DOUBLE_CLICK_INTERVAL = 500; // ms after a click during which further clicks are ignored
+const DOUBLE_CLICK_INTERVAL = 500; // ms after an accepted click during which further clicks are ignored
+const MAX_AGE = 4000; // ms after which a total is marked as old. That allows for one failed poll
+const MAX_LISTED = 5; // counters that are shown as links
+const PAGE_SIZE = 1000; // the most counters that `/counters` returns
+const LIST_PAUSE_PER_COUNTER = 60; // ms. Long lists cost etcd more, so a full page is read only once a minute
+const LIST_RETRY_INTERVAL = 10_000; // ms. A list that timed out may have cost etcd as much as a full page
 
 // Request URLs are relative to the page's path, because an ingress may serve the page under any path, with or without a
 // trailing slash.
@@ -18,6 +23,23 @@ const setText = (id, text) => {
   if (element.textContent !== text) element.textContent = text; // screen readers announce every write
 };
 const sleep = (time) => new Promise((resolve) => setTimeout(resolve, time));
+const isOld = ({ readAt }) => Date.now() - readAt > MAX_AGE;
+const formatTimeSince = ({ readAt }) => `${formatAge((Date.now() - readAt) / 1000)} ago`;
+
+// Strings among the children become text, never markup.
+function makeElement(tag, ...children) {
+  const element = document.createElement(tag);
+  element.append(...children);
+  return element;
+}
+
+// Shows each text on a line of its own, with the parts in backticks as code.
+function setLines(id, texts) {
+  const withCode = (text) => text.split(/`(.+?)`/).map((part, i) => (i % 2 ? makeElement("code", part) : part));
+  const lines = texts.map((text) => makeElement("p", ...withCode(text)));
+  const isSame = lines.length === $(id).children.length && lines.every((p, i) => p.isEqualNode($(id).children[i]));
+  if (!isSame) $(id).replaceChildren(...lines); // a write would end the user's selection of a command
+}
 
 // Requests. The token is kept only in memory, so it is gone when the page closes. A refused read is not retried with
 // the same token, because each refusal is counted in the replicas' metrics.
@@ -80,34 +102,117 @@ $("login").addEventListener("submit", (event) => {
   auth = newAuth(extractToken($("token").value));
   event.target.reset();
   setText("refusal", "Checking the token…");
-  setText("count", "–");
-  setText("message", "");
+  click = null;
+  list = newList();
+  selectCounter(counter.name);
 });
 
-// The name field holds the counter's name, and is empty for the unnamed counter. The name is also kept in the URL
-// fragment, so that users can bookmark it.
+// The selected counter. Each name and each token gets a new `counter`. A response is stored in the one that it was
+// requested for, so a late response is never shown under another name.
+
+let counter;
+let click = null; // the last click's `text`, and the `name` of its counter
 
 const withCounter = (path, name) => (name ? `${path}/${name}` : path);
+const describe = (name) => name || "the counter without a name";
 
-function showNameFromUrl() {
-  $("name").value = location.hash.slice(1);
+function selectCounter(name) {
+  if ($("name").value !== name) $("name").value = name; // a write would move the cursor
+  counter = { name, isValid: $("name").validity.valid, total: null, readAt: 0, hasFailed: false };
+  showCounter();
 }
 
-showNameFromUrl();
-addEventListener("hashchange", showNameFromUrl);
-$("name").addEventListener("change", ({ target }) => target.reportValidity() && (location.hash = target.value));
-$("name").addEventListener("input", async ({ target }) => {
-  setText("count", "–");
-  const { counters = [] } = (await getJson(`counters?prefix=${encodeURIComponent(target.value)}`)) ?? {};
-  $("names").replaceChildren(...counters.map(({ name }) => new Option(name)));
+async function readTotal(target, status) {
+  if (!target.isValid) return;
+  const path = withCounter("fetch", target.name);
+  const total = status && !target.name ? status.count : (await getJson(path).catch(() => null))?.value;
+  target.hasFailed = total == null;
+  if (!target.hasFailed) Object.assign(target, { total, readAt: Date.now() });
+}
+
+const readRefusal = () => auth.unauthorized ?? auth.forbidden.get(withCounter("fetch", counter.name));
+const isUnreadable = () => counter.hasFailed && isOld(counter) && !readRefusal();
+
+function showCounter() {
+  const { name, isValid } = counter;
+  const total = readRefusal() ? null : counter.total;
+  const isTotalOld = total !== null && isOld(counter);
+  document.title = name ? `${name} · ha-counter` : "ha-counter";
+  setText("count-name", name || "Count");
+  setText("count", formatNumber(total));
+  $("count").style.setProperty("--length", formatNumber(total).length);
+  $("count").classList.toggle("old", isTotalOld);
+  if (!isValid) setText("note", `A counter's name has ${$("name").title}.`);
+  else if (isTotalOld) setText("note", `Not up to date: read ${formatTimeSince(counter)}.`);
+  else setText("note", isUnreadable() ? "The total can't be read." : "");
+  setText("message", !click ? "" : click.name === name ? click.text : `For ${describe(click.name)}: ${click.text}`);
+}
+
+// The name field is empty for the unnamed counter. The name is also kept in the URL fragment, so that users can
+// bookmark it and reload the page.
+
+let isTyping = false; // all keystrokes for one name share an entry in the browser's history
+
+function selectFromUrl() {
+  isTyping = false;
+  try {
+    selectCounter(decodeURIComponent(location.hash.slice(1)));
+  } catch {
+    selectCounter(location.hash.slice(1)); // it has a stray `%`, so it is shown as invalid
+  }
+}
+
+addEventListener("hashchange", selectFromUrl);
+$("name").addEventListener("change", () => (isTyping = false));
+$("name").addEventListener("input", async ({ target: { value: name } }) => {
+  selectCounter(name);
+  history[isTyping ? "replaceState" : "pushState"](null, "", `#${encodeURIComponent(name)}`);
+  isTyping = true;
+  const matches = await getJson(`counters?prefix=${encodeURIComponent(name)}`).catch(() => null);
+  if (name === counter.name) $("names").replaceChildren(...(matches?.counters ?? []).map((c) => new Option(c.name)));
 });
 
+// The first counters. `/counters` returns only those that the token may read, so each token gets a new `list`.
+
+const newList = () => ({ counters: [], readAt: 0, dueAt: 0 });
+let list = newList();
+
+async function readListIfDue(target) {
+  if (Date.now() < target.dueAt) return;
+  target.dueAt = Infinity; // until the response arrives
+  const { counters } = (await getJson("counters").catch(() => null)) ?? {};
+  target.dueAt = Date.now() + (counters ? counters.length * LIST_PAUSE_PER_COUNTER : LIST_RETRY_INTERVAL);
+  if (counters) Object.assign(target, { counters, readAt: Date.now() });
+  showList();
+}
+
+function showList() {
+  const named = auth.unauthorized ? [] : list.counters.filter(({ name }) => name);
+  const listed = named.slice(0, MAX_LISTED);
+  const items = $("counters").children;
+  listed.forEach(({ name, value }, i) => {
+    // Keep a link that is still right, because the user may be about to click it.
+    if (items[i]?.firstChild.textContent !== name) {
+      const link = Object.assign(makeElement("a", name), { href: `#${encodeURIComponent(name)}` });
+      $("counters").insertBefore(makeElement("li", link, ""), items[i] ?? null);
+    }
+    items[i].lastChild.textContent = ` ${formatNumber(value)}`;
+  });
+  while (items.length > listed.length) items[listed.length].remove();
+  const more = named.length - listed.length;
+  setText("more", list.counters.length === PAGE_SIZE ? "and many more" : more ? `and ${more} more` : "");
+  setText("list-name", isOld(list) ? `Counters, ${formatTimeSince(list)}` : "Counters");
+  $("list").hidden = !listed.length;
+}
+
 // The system status
+
+let problems = null; // null until the first poll has ended
 
 function showStatus({ troubles, rates, pod, node, replicas, members, backup, epoch, controller }) {
   document.body.classList.remove("unreachable", "limited");
   $("login").hidden = true;
-  showState(troubles);
+  problems = troubles;
   showRates(rates);
   $("replicas").replaceChildren(
     ...replicas.map((replica) => {
@@ -130,37 +235,32 @@ function showStatus({ troubles, rates, pod, node, replicas, members, backup, epo
   setText("snapshot", backup?.snapshot_age == null ? missingText : `${formatAge(backup.snapshot_age)} old`);
   setText("journal", backup?.log_lag == null ? missingText : `${backup.log_lag.toFixed(1)} s behind`);
   setText("epoch", String(epoch ?? "–"));
-  setText("controller", controller ?? "not known");
+  setLines("controller", [controller ?? "not known"]);
 }
 
 // Shows why the status request was refused, and shows the token field.
 function showRefusal() {
   const { unauthorized, forbidden } = auth;
   if (!unauthorized && !forbidden.has("status")) return; // the token has just been replaced
-  const counterRefusal = unauthorized ?? forbidden.get(withCounter("fetch", $("name").value));
   const limitText = "Rates, replicas and members are only shown with a token that may read all counters.";
   const wasHidden = $("login").hidden;
   document.body.classList.remove("unreachable");
   document.body.classList.add("limited");
   $("login").hidden = false;
   if (wasHidden) $("token").focus();
-  if (counterRefusal) setText("count", "–");
-  setText("refusal", unauthorized?.message ?? `${counterRefusal?.message ?? ""} ${limitText}`.trim());
-  setText("state", unauthorized ? "Token needed" : "Limited view");
-  $("state").classList.remove("trouble");
+  setText("refusal", unauthorized?.message ?? `${readRefusal()?.message ?? ""} ${limitText}`.trim());
+  problems = [];
 }
 
-async function showCount(status) {
-  const { value: name, validity } = $("name");
-  if (!validity.valid) return setText("count", "–");
-  const count = status && !name ? status.count : (await getJson(withCounter("fetch", name)))?.value;
-  if (count != null && name === $("name").value) setText("count", formatNumber(count));
-  $("count").style.setProperty("--length", $("count").textContent.length);
-}
-
-function showState(troubles) {
-  setText("state", troubles.join(" ") || "All is well");
-  $("state").classList.toggle("trouble", troubles.length > 0);
+function showState() {
+  if (!problems) return;
+  const lines = [...problems];
+  if (!lines.length && isUnreadable()) lines.push(`The total of ${describe(counter.name)} can't be read.`);
+  // Don't claim that all is well. Only Kubernetes knows how many replicas should run, and a replica can't query it.
+  let summary = "etcd is healthy, and this replica can count";
+  if (document.body.classList.contains("limited")) summary = auth.unauthorized ? "Token needed" : "Limited view";
+  setLines("state", lines.length ? lines : [summary]);
+  $("state").classList.toggle("trouble", lines.length > 0);
 }
 
 function showRates(rates) {
@@ -174,9 +274,7 @@ function showRates(rates) {
 }
 
 function makeRow(...cells) {
-  const tableRow = document.createElement("tr");
-  for (const text of cells) tableRow.insertCell().textContent = text;
-  return tableRow;
+  return makeElement("tr", ...cells.map((text) => makeElement("td", text)));
 }
 
 function formatAge(seconds) {
@@ -184,28 +282,40 @@ function formatAge(seconds) {
   return seconds < 7200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`;
 }
 
+function show() {
+  showCounter();
+  showList();
+  showState();
+}
+
+// Waits for the next poll, which is due at once if the user follows a link to another counter.
+function pause() {
+  return new Promise((resolve) => {
+    onhashchange = resolve;
+    setTimeout(resolve, INTERVAL);
+  });
+}
+
 async function poll() {
-  for (let failures = 0; ; await sleep(INTERVAL)) {
+  for (let failures = 0; ; await pause()) {
     if (document.hidden) {
       await new Promise((resolve) => document.addEventListener("visibilitychange", resolve, { once: true }));
     }
     try {
-      const status = await getJson("status");
-      if (status) {
-        showStatus(status);
-        await showCount(status).catch(() => {}); // the status already says what is wrong
-      } else {
-        await showCount(null);
-        showRefusal();
-      }
+      const status = await getJson("status"); // first and alone, so that an unknown token is refused only once
+      if (status) showStatus(status);
+      readListIfDue(list);
+      await readTotal(counter, status);
+      if (!status) showRefusal();
       failures = 0;
     } catch {
       // A single failure may come from a replica that has just stopped, and the next poll will reach another replica.
       if (++failures > 1) {
         document.body.classList.add("unreachable");
-        showState(["The counter does not answer. This page keeps retrying."]);
+        problems = ["The counter does not answer. This page keeps retrying."];
       }
     }
+    show();
   }
 }
 
@@ -213,6 +323,11 @@ async function poll() {
 
 let isCounting = false;
 let lastClick = -Infinity;
+
+function showClick(name, text) {
+  click = { name, text };
+  showCounter();
+}
 
 async function increment(name, key) {
   const response = await send(withCounter("increment", name), { method: "POST", headers: { "Idempotency-Key": key } });
@@ -232,15 +347,15 @@ async function submitIncrement(name) {
   let refusalText = "This click was refused";
   for (isCounting = true; isCounting; ) {
     try {
-      setText("message", await increment(name, key));
+      showClick(name, await increment(name, key));
       isCounting = false;
     } catch (error) {
       if (error instanceof Refusal) {
-        setText("message", `${refusalText}: ${error.message}`);
+        showClick(name, `${refusalText}: ${error.message}`);
         isCounting = false;
       } else {
         refusalText = "This click may have been counted, but its retry was refused";
-        setText("message", "No response yet. Retrying. The click will be counted only once.");
+        showClick(name, "No response yet. Retrying. The click will be counted only once.");
         await sleep(INTERVAL);
       }
     }
@@ -249,11 +364,12 @@ async function submitIncrement(name) {
 
 document.querySelector("form").addEventListener("submit", (event) => {
   event.preventDefault();
-  const isDoubleClick = event.timeStamp - lastClick < DOUBLE_CLICK_INTERVAL;
+  if (isCounting || event.timeStamp - lastClick < DOUBLE_CLICK_INTERVAL) return;
+  if (!counter.isValid) return showClick(counter.name, "Not counted: the name is invalid.");
   lastClick = event.timeStamp;
-  if (isDoubleClick || isCounting) return;
-  if ($("name").reportValidity()) submitIncrement($("name").value);
-  else setText("message", `Not counted: a counter's name has ${$("name").title}.`);
+  submitIncrement(counter.name);
 });
 
+selectFromUrl();
+setInterval(show, INTERVAL); // totals also get old while a poll waits for its response
 poll();

@@ -16,11 +16,11 @@ UNREACHABLE = MemberStatus("etcd-2")
         ([VOTER, LEARNER, VOTER], ["etcd-1 is catching up: 2 of 3 members vote."]),
         (
             [VOTER, LEARNER, UNREACHABLE],
-            ["etcd-2 did not answer in time.", "If this persists, see `kubectl describe pod etcd-2`."],
+            ["etcd-2 did not answer in time. If this persists, see `kubectl describe pod etcd-2`."],
         ),
         (
             [VOTER, MemberStatus("etcd-1"), UNREACHABLE],
-            ["etcd-1, etcd-2 did not answer in time.", "If this persists, see `kubectl describe pod etcd-1 etcd-2`."],
+            ["etcd-1, etcd-2 did not answer in time. If this persists, see `kubectl describe pod etcd-1 etcd-2`."],
         ),
     ],
 )
@@ -33,6 +33,13 @@ def test_invalid_total_comes_with_repair_command():
     command = "kubectl exec etcd-0 -- etcdctl put n/orders N"
     assert sentence == f"etcd's key n/orders must be a whole number: run `{command}` to set it to N."
     assert ["n/a " in sentence for sentence in of_counters("cba")] == [True, False, False]
+
+
+def test_advice_without_kubernetes_needs_no_pods():
+    [member] = of_members([VOTER, MemberStatus("etcd-1"), UNREACHABLE], "/my run")
+    assert member.endswith("see `tail '/my run/etcd1.log' '/my run/etcd2.log'`.")
+    [counter] = of_counters({"orders"}, "127.0.0.1:2379")
+    assert "run `etcdctl --endpoints=127.0.0.1:2379 put n/orders N`" in counter
 
 
 def test_controller_is_quoted_only_if_urgent():
@@ -56,8 +63,10 @@ def test_controller_is_quoted_only_if_urgent():
         (
             {"log_lag": 11.0, "problem": None},
             [
-                "The backup journal is more than 10 seconds behind.",
-                "If this persists, see `kubectl logs deployment/etcd-backup`.",
+                (
+                    "The backup journal is more than 10 seconds behind. "
+                    "If this persists, see `kubectl logs deployment/etcd-backup`."
+                )
             ],
         ),
         ({"log_lag": 11.0, "problem": "no space"}, ["The backup journal is interrupted: no space."]),
@@ -97,5 +106,6 @@ DAY = 24 * 60 * 60
 def test_certificate_is_reported_once_it_is_due(ca_days, backup_days, words):
     ca = Deadlines(ca_days * DAY, due_at=(ca_days - 90) * DAY)
     backup = Deadlines(backup_days * DAY, due_at=(backup_days - 20) * DAY)
-    sentences = [*of_certificates(ca, {"etcd-0": ca, "backup": backup}, now=0)]
-    assert [each in sentence for each, sentence in zip(words, sentences, strict=True)] == [True] * len(words)
+    messages = [*of_certificates(ca, {"etcd-0": ca, "backup": backup}, now=0)]
+    assert len(messages) == (1 if words else 0)
+    assert [each for each in words if each not in messages[0]] == []

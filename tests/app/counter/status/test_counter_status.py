@@ -15,10 +15,10 @@ from service.metrics_port import serve_metrics
 from tests.app.counter.replica_settings import SETTINGS
 from tests.waiting import wait_until
 
-MEMBER_DID_NOT_ANSWER = [
-    "etcd-0 did not answer in time.",
-    f"If this persists, see `kubectl describe pod etcd-0 --namespace {SETTINGS.namespace}`.",
-]
+MEMBER_DID_NOT_ANSWER = (
+    "etcd-0 did not answer in time. "
+    f"If this persists, see `kubectl describe pod etcd-0 --namespace {SETTINGS.namespace}`."
+)
 
 
 class FakeStatus:
@@ -50,10 +50,12 @@ def test_status_has_replicas_members_controller_and_backup(replica, store, reade
         "count": 1,
         "epoch": 1,
         "troubles": [
-            *MEMBER_DID_NOT_ANSWER,
+            MEMBER_DID_NOT_ANSWER,
             repair_hint("sold").replace(" -- ", f" --namespace {SETTINGS.namespace} -- "),
-            "Idempotency keys and counters use 90 % of their capacity. At 100 %, requests that add more get 429.",
-            "docs/alerts.md#roomfillsup says how to free capacity, or to add more.",
+            (
+                "Idempotency keys and counters use 90 % of their capacity. At 100 %, requests that add more get 429. "
+                "docs/alerts.md#roomfillsup says how to free capacity, or to add more."
+            ),
             "The copy in the bucket is 9 s old: it is full.",
         ],
         "rates": [],
@@ -86,17 +88,17 @@ def test_slow_etcd_is_not_reported_as_outage(replica, store, reader_of, monkeypa
     wait_until(lambda: replica.can_count)
     with store.lock:
         answer = json.loads(reader_of("").read().result())
-    assert answer["troubles"] == ["etcd did not return the count in time.", *MEMBER_DID_NOT_ANSWER]
+    assert answer["troubles"] == ["etcd did not return the count in time.", MEMBER_DID_NOT_ANSWER]
 
 
 def test_replica_that_cannot_count_says_so(replica, store, reader_of):
     store.is_down = True
     wait_until(lambda: not replica.can_count)
-    assert json.loads(reader_of("").read().result())["troubles"][:3] == [
-        "This replica can't count: etcd does not answer, is full, or is still being restored.",
-        "If this persists, `kubectl logs deployment/etcd-controller --namespace a` says how to repair etcd.",
-        "Don't restart the replicas until then, because they remember the count.",
-    ]
+    assert json.loads(reader_of("").read().result())["troubles"][0] == (
+        "This replica can't count: etcd does not answer, is full, or is still being restored. "
+        "If this persists, `kubectl logs deployment/etcd-controller --namespace a` says how to repair etcd. "
+        "Don't restart the replicas until then, because they remember the count."
+    )
 
 
 def test_many_callers_share_one_status(reader_of):

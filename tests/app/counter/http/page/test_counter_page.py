@@ -1,4 +1,4 @@
-"""Tests of the live page's source. tests/e2e/test_page.py tests the page in a browser."""
+"""Tests of the live page's source. `test_page.py` in tests/members and tests/e2e tests it in a browser."""
 
 import base64
 import hashlib
@@ -13,7 +13,7 @@ import pytest
 BROWSER = """
 const keys = [];
 const anything = new Proxy(() => anything, { get: () => anything });
-const field = { addEventListener() {}, reportValidity: () => true };
+const field = { addEventListener() {}, validity: { valid: true } };
 const lost = () => { throw TypeError("lost"); };
 const error = (status, body) => () => new Response(body, { status });
 const increments = [];
@@ -21,6 +21,7 @@ globalThis.crypto ??= require("node:crypto").webcrypto; // Node.js 18 has it the
 Object.assign(globalThis, {
   addEventListener() {},
   setTimeout: setImmediate,
+  setInterval() {},
   location: { origin: "http://counter", pathname: "/", hash: "" },
   document: {
     getElementById: (id) => (id === "name" ? field : anything),
