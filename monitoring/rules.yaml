@@ -5,6 +5,8 @@
 # others that export the same metrics. The label `cluster` is needed only if the metrics come from several clusters.
 #
 # Page the on-call engineer for critical alerts, and investigate warnings the same day. docs/alerts.md defines both.
+#
+# Some notification templates show only `summary`, and others only `description`, so an anchor gives both the same text.
 groups:
   # The objectives: 99.9 % of increments succeed, and 99 % of increments finish within 0.25 s.
   - name: ha-counter objectives
@@ -44,7 +46,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: More than 1.4 % of increments in {{ $labels.namespace }} are failing.
+          summary: &IncrementsFail More than 1.4 % of increments in {{ $labels.namespace }} are failing.
+          description: *IncrementsFail
           runbook: docs/alerts.md#incrementsfail
       - alert: IncrementsFailNowAndThen
         expr: >-
@@ -55,7 +58,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: In the last six hours, more than 0.6 % of increments in {{ $labels.namespace }} failed.
+          summary: &IncrementsFailNowAndThen >-
+            In the last six hours, more than 0.6 % of increments in {{ $labels.namespace }} failed.
+          description: *IncrementsFailNowAndThen
           runbook: docs/alerts.md#incrementsfailnowandthen
       - alert: IncrementsSlow
         expr: |-
@@ -68,7 +73,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: More than 1 % of increments in {{ $labels.namespace }} take longer than 0.25 s.
+          summary: &IncrementsSlow More than 1 % of increments in {{ $labels.namespace }} take longer than 0.25 s.
+          description: *IncrementsSlow
           runbook: docs/alerts.md#incrementsslow
       # A buggy client can use up the capacity in ten minutes, so the alert also predicts usage 20 minutes ahead.
       - alert: RoomFillsUp
@@ -80,21 +86,26 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The capacity for idempotency keys and counters in {{ $labels.namespace }} will soon be used up.
+          summary: &RoomFillsUp >-
+            The capacity for idempotency keys and counters in {{ $labels.namespace }} will soon be used up.
+          description: *RoomFillsUp
           runbook: docs/alerts.md#roomfillsup
       - alert: KeysRefused
         expr: sum by (cluster, namespace) (rate(counter_increments_total{outcome="no_room"}[5m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: >-
+          summary: &KeysRefused >-
             etcd in {{ $labels.namespace }} is out of capacity, so new idempotency keys and counters are rejected.
+          description: *KeysRefused
           runbook: docs/alerts.md#keysrefused
       # This needs its own alert, because one invalid counter among many would barely affect the overall error rate.
       - alert: TotalInvalid
         expr: sum by (cluster, namespace) (rate(counter_increments_total{outcome="spoilt"}[5m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: A counter in {{ $labels.namespace }} can't be incremented, because its total in etcd is not a number.
+          summary: &TotalInvalid >-
+            A counter in {{ $labels.namespace }} can't be incremented, because its total in etcd is not a number.
+          description: *TotalInvalid
           runbook: docs/alerts.md#totalinvalid
       # An increment that ends in an exception has no outcome, so IncrementsFail does not see it. A rate
       # misses whatever happened before a pod's first scrape, so all errors of a pod that has just started count, too.
@@ -108,7 +119,8 @@ groups:
           ) > 0
         labels: {severity: critical}
         annotations:
-          summary: Increments in {{ $labels.namespace }} fail with status 500.
+          summary: &InternalErrors Increments in {{ $labels.namespace }} fail with status 500.
+          description: *InternalErrors
           runbook: docs/alerts.md#internalerrors
       # Such replicas are not ready, so they get no increments whose failure they could report.
       - alert: NoReplicaCounts
@@ -116,7 +128,8 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: No replica in {{ $labels.namespace }} can count.
+          summary: &NoReplicaCounts No replica in {{ $labels.namespace }} can count.
+          description: *NoReplicaCounts
           runbook: docs/alerts.md#noreplicacounts
       # The next two alerts are warnings, because one mistaken client can fire them. Their `for` is longer than their
       # window, so that a single mistake fires nothing. Scanners and the status page send requests without a token, so
@@ -126,7 +139,8 @@ groups:
         for: 12m
         labels: {severity: warning}
         annotations:
-          summary: A client in {{ $labels.namespace }} keeps getting 401 or 403 ({{ $labels.reason }}).
+          summary: &TokensRefused A client in {{ $labels.namespace }} keeps getting 401 or 403 ({{ $labels.reason }}).
+          description: *TokensRefused
           runbook: docs/alerts.md#tokensrefused
       - alert: IncrementsInvalid
         expr: |-
@@ -135,7 +149,9 @@ groups:
         for: 12m
         labels: {severity: warning}
         annotations:
-          summary: A client's increments in {{ $labels.namespace }} keep getting status {{ $labels.code }}.
+          summary: &IncrementsInvalid >-
+            A client's increments in {{ $labels.namespace }} keep getting status {{ $labels.code }}.
+          description: *IncrementsInvalid
           runbook: docs/alerts.md#incrementsinvalid
 
   - name: ha-counter pods
@@ -152,7 +168,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: Prometheus finds no ha-counter pods in {{ or $labels.namespace "any namespace" }}.
+          summary: &NothingWatched Prometheus finds no ha-counter pods in {{ or $labels.namespace "any namespace" }}.
+          description: *NothingWatched
           runbook: docs/alerts.md#nothingwatched
       # Prometheus has no targets for pods that wait for a node. So this alert looks for workloads that had targets
       # within the last day. NothingWatched covers a namespace without any targets. In a first deployment, the members
@@ -172,8 +189,9 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: No {{ $labels.app_kubernetes_io_name }} pod in {{ $labels.namespace }} is reachable.
-          description: &lost_node >-
+          summary: &WorkloadSilent No {{ $labels.app_kubernetes_io_name }} pod in {{ $labels.namespace }} is reachable.
+          description: *WorkloadSilent
+          advice: &lost_node >-
             A volume may still be attached to a lost node, so that no other node can use it. `ha-counter status` names
             the node. Only if you are sure that the node is powered off, run
             `kubectl taint node NAME node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`.
@@ -183,14 +201,16 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Pod {{ $labels.pod }} in {{ $labels.namespace }} is unreachable.
+          summary: &PodSilent Pod {{ $labels.pod }} in {{ $labels.namespace }} is unreachable.
+          description: *PodSilent
           runbook: docs/alerts.md#podsilent
       # The window is 30 minutes, because Kubernetes backs off for up to five minutes between restarts.
       - alert: CrashLoop
         expr: changes(process_start_time_seconds{app_kubernetes_io_part_of="ha-counter"}[30m]) > 2
         labels: {severity: warning}
         annotations:
-          summary: Pod {{ $labels.pod }} in {{ $labels.namespace }} keeps crashing.
+          summary: &CrashLoop Pod {{ $labels.pod }} in {{ $labels.namespace }} keeps crashing.
+          description: *CrashLoop
           runbook: docs/alerts.md#crashloop
       # A pod reports an expiry time of 0 if other pods reject its certificate. Members don't report that, so the alert
       # also counts the replicas' etcd calls that failed because of a member's certificate.
@@ -202,7 +222,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Pods in {{ $labels.namespace }} don't accept each other's certificates.
+          summary: &CertificateRefused Pods in {{ $labels.namespace }} don't accept each other's certificates.
+          description: *CertificateRefused
           runbook: docs/alerts.md#certificaterefused
       # Pods of earlier releases report only the expiry.
       - alert: CertificateEnds
@@ -214,54 +235,90 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Certificates in {{ $labels.namespace }} expire soon.
+          summary: &CertificateEnds Certificates in {{ $labels.namespace }} expire soon.
+          description: *CertificateEnds
           runbook: docs/alerts.md#certificateends
 
   - name: ha-counter etcd
     rules:
-      # The alert uses metrics of the controller and of the members, because either may be down. A first deployment
-      # has no quorum until its first epoch begins.
+      # The controller's gauges have gaps while it can't decide, for example while the Kubernetes API comes and goes.
+      # A gap would restart an alert's wait, or resolve the alert, so the alerts use the last value of five minutes.
+      # These rules first remove the label `pod`. Otherwise, a replaced controller's last value would count, too.
+      - record: namespace:has_quorum:max
+        expr: max by (cluster, namespace) (controller_has_quorum)
+      - record: namespace:members_voting:max
+        expr: max by (cluster, namespace) (controller_members_voting)
+      - record: namespace:members_wanted:max
+        expr: max by (cluster, namespace) (controller_members_wanted)
+      - record: namespace:all_well:max
+        expr: max by (cluster, namespace) (controller_all_well)
+      - record: namespace:alarms:max
+        expr: max by (cluster, namespace, alarm) (controller_etcd_alarms)
+      - record: namespace:database_in_use:ratio
+        expr: >-
+          max by (cluster, namespace, member)
+          (controller_etcd_database_in_use_bytes / controller_etcd_database_quota_bytes)
+
+      # The alert uses metrics of the controller and of the members, because either may be down. So it needs no last
+      # value, which would page for a short election before a gap. A first deployment has no quorum until its first
+      # epoch begins.
       - alert: EtcdWithoutLeader
         expr: |-
-          max by (cluster, namespace) (controller_has_quorum) == 0
+          namespace:has_quorum:max == 0
           unless max by (cluster, namespace) (max_over_time(controller_epoch[1d])) == 0
           or
           max by (cluster, namespace) (etcd_server_has_leader{app_kubernetes_io_part_of="ha-counter"}) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: etcd in {{ $labels.namespace }} has no leader, so nothing is counted.
+          summary: &EtcdWithoutLeader etcd in {{ $labels.namespace }} has no leader, so nothing is counted.
+          description: *EtcdWithoutLeader
           runbook: docs/alerts.md#etcdwithoutleader
       # In the update of a large deployment, all members are healthy only for moments, which scrapes miss but the
-      # controller counts. With the window, a member may be down for about ten minutes.
+      # controller counts. With the window, a member may be down for about ten minutes. A rate misses such a moment
+      # before a new controller's first scrape, so all that the new controller has counted is included.
       - alert: EtcdQuorumAtRisk
         expr: |-
-          max by (cluster, namespace) (
-            controller_members_voting <= floor(controller_members_wanted / 2) + 1
-            and controller_members_wanted > 1
-            and controller_has_quorum == 1
-          )
-          unless sum by (cluster, namespace) (rate(controller_decisions_total{row="all_well"}[4m])) > 0
+          last_over_time(namespace:members_voting:max[5m])
+          <= floor(last_over_time(namespace:members_wanted:max[5m]) / 2) + 1
+          and last_over_time(namespace:members_wanted:max[5m]) > 1
+          and last_over_time(namespace:has_quorum:max[5m]) == 1
+          unless sum by (cluster, namespace) (
+            rate(controller_decisions_total{row="all_well"}[4m]) > 0
+            or controller_decisions_total{row="all_well"}
+            and on (cluster, namespace, pod)
+            time() - process_start_time_seconds{app_kubernetes_io_part_of="ha-counter"} < 4 * 60
+          ) > 0
         for: 7m
         labels: {severity: critical}
         annotations:
-          summary: >-
+          summary: &EtcdQuorumAtRisk >-
             etcd in {{ $labels.namespace }} has only {{ $value }} healthy voting members. If it loses another, counting
             stops.
+          description: *EtcdQuorumAtRisk
           runbook: docs/alerts.md#etcdquorumatrisk
       - alert: EtcdMemberMissing
-        expr: max by (cluster, namespace) (controller_members_wanted - controller_members_voting) > 0
+        expr: last_over_time(namespace:members_wanted:max[5m]) - last_over_time(namespace:members_voting:max[5m]) > 0
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: etcd in {{ $labels.namespace }} has too few healthy voting members ({{ $value }} missing).
+          summary: &EtcdMemberMissing >-
+            etcd in {{ $labels.namespace }} has too few healthy voting members ({{ $value }} missing).
+          description: *EtcdMemberMissing
           runbook: docs/alerts.md#etcdmembermissing
+      # The last value only keeps this alert firing. If it could also complete the short wait, an alarm that the
+      # controller has cleared just before a gap would page.
       - alert: EtcdAlarmStands
-        expr: max by (cluster, namespace, alarm) (controller_etcd_alarms) > 0
+        expr: |-
+          last_over_time(namespace:alarms:max[5m]) > 0
+          and on (cluster, namespace, alarm)
+          (namespace:alarms:max or ALERTS{alertname="EtcdAlarmStands", alertstate="firing"})
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: etcd in {{ $labels.namespace }} has raised the alarm {{ $labels.alarm }}, so nothing is counted.
+          summary: &EtcdAlarmStands >-
+            etcd in {{ $labels.namespace }} has raised the alarm {{ $labels.alarm }}, so nothing is counted.
+          description: *EtcdAlarmStands
           runbook: docs/alerts.md#etcdalarmstands
       # A new controller may replace a member before its first scrape, which `increase` would miss.
       - alert: EtcdDataDamaged
@@ -276,33 +333,37 @@ groups:
           ) > 0
         labels: {severity: critical}
         annotations:
-          summary: >-
+          summary: &EtcdDataDamaged >-
             An etcd member in {{ $labels.namespace }} was replaced because its data differed, so clients may get
             duplicates.
+          description: *EtcdDataDamaged
           runbook: docs/alerts.md#etcddatadamaged
       - alert: EtcdDatabaseNearlyFull
-        expr: >-
-          max by (cluster, namespace, member)
-          (controller_etcd_database_in_use_bytes / controller_etcd_database_quota_bytes) > 0.7
+        expr: last_over_time(namespace:database_in_use:ratio[5m]) > 0.7
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The database of {{ $labels.member }} in {{ $labels.namespace }} is nearly full.
+          summary: &EtcdDatabaseNearlyFull >-
+            The database of {{ $labels.member }} in {{ $labels.namespace }} is nearly full.
+          description: *EtcdDatabaseNearlyFull
           runbook: docs/alerts.md#etcddatabasenearlyfull
       - alert: ControllerWaits
-        expr: max by (cluster, namespace) (controller_all_well) == 0
+        expr: last_over_time(namespace:all_well:max[5m]) == 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: >-
+          summary: &ControllerWaits >-
             etcd in {{ $labels.namespace }} has not recovered by itself. The controller's log says what it waits for.
+          description: *ControllerWaits
           runbook: docs/alerts.md#controllerwaits
       - alert: ControllerDecidesNothing
         expr: sum by (cluster, namespace) (rate(controller_decisions_total[5m])) == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The controller in {{ $labels.namespace }} can't make decisions, so no member is replaced.
+          summary: &ControllerDecidesNothing >-
+            The controller in {{ $labels.namespace }} can't make decisions, so no member is replaced.
+          description: *ControllerDecidesNothing
           runbook: docs/alerts.md#controllerdecidesnothing
       # The upgrade of a control plane can take the Kubernetes API away for minutes, so this alert pages only after
       # 15 minutes, which are the rate's window plus `for`. A new controller's rate is 0 from its start, so the second
@@ -314,9 +375,10 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: >-
+          summary: &ControllerDecidesNothingCritical >-
             The controller in {{ $labels.namespace }} has decided nothing for 15 minutes, so no member is replaced, and
             the members' state is unknown.
+          description: *ControllerDecidesNothingCritical
           runbook: docs/alerts.md#controllerdecidesnothing
 
       # A pod that has just started reports epoch 0, so the recording rule filters out that value.
@@ -329,7 +391,9 @@ groups:
           or namespace:epoch:max > last_over_time(namespace:epoch:max[1d] offset 1h)
         labels: {severity: warning}
         annotations:
-          summary: The count in {{ $labels.namespace }} was restored, and etcd is now in epoch {{ $value }}.
+          summary: &CountRestored >-
+            The count in {{ $labels.namespace }} was restored, and etcd is now in epoch {{ $value }}.
+          description: *CountRestored
           runbook: docs/alerts.md#countrestored
 
       - record: namespace:count_epoch:max
@@ -339,14 +403,18 @@ groups:
         expr: namespace:count_epoch:max > min_over_time(namespace:count_epoch:max[1d])
         labels: {severity: critical}
         annotations:
-          summary: Increments in {{ $labels.namespace }} may have been lost, so clients may get duplicate values.
+          summary: &ValuesMayRepeat >-
+            Increments in {{ $labels.namespace }} may have been lost, so clients may get duplicate values.
+          description: *ValuesMayRepeat
           runbook: docs/alerts.md#valuesmayrepeat
       - alert: AnotherDeploymentCounts
         expr: max by (cluster, namespace) (backup_offsite_problem{reason="another deployment is counting"})
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Another deployment has continued the count of {{ $labels.namespace }}, so clients may get duplicates.
+          summary: &AnotherDeploymentCounts >-
+            Another deployment has continued the count of {{ $labels.namespace }}, so clients may get duplicates.
+          description: *AnotherDeploymentCounts
           runbook: docs/alerts.md#anotherdeploymentcounts
 
   - name: ha-counter backup
@@ -360,7 +428,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: There has been no new verified snapshot in {{ $labels.namespace }} for three intervals or more.
+          summary: &SnapshotTooOld >-
+            There has been no new verified snapshot in {{ $labels.namespace }} for three intervals or more.
+          description: *SnapshotTooOld
           runbook: docs/alerts.md#snapshottooold
       - alert: BackupLogLags
         expr: |-
@@ -370,10 +440,11 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: >-
+          summary: &BackupLogLags >-
             The journal in {{ $labels.namespace }} is behind. If all members and replicas were lost now, the increments
             that it lacks would be lost, too.
-          description: *lost_node
+          description: *BackupLogLags
+          advice: *lost_node
           runbook: docs/alerts.md#backuploglags
       # A restore may find the damage before a new backup service's first scrape.
       - alert: BackupChainBroken
@@ -386,7 +457,8 @@ groups:
           ) > 0
         labels: {severity: warning}
         annotations:
-          summary: A snapshot in {{ $labels.namespace }} is damaged.
+          summary: &BackupChainBroken A snapshot in {{ $labels.namespace }} is damaged.
+          description: *BackupChainBroken
           runbook: docs/alerts.md#backupchainbroken
       # The backup service deletes snapshots to keep the volume below 75%, so the usage alone would hide the problem.
       - alert: BackupVolumeNearlyFull
@@ -396,7 +468,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The snapshot volume in {{ $labels.namespace }} is nearly full, so retention is shortened.
+          summary: &BackupVolumeNearlyFull >-
+            The snapshot volume in {{ $labels.namespace }} is nearly full, so retention is shortened.
+          description: *BackupVolumeNearlyFull
           runbook: docs/alerts.md#backupvolumenearlyfull
       # The backup service exports exactly one `backup_offsite_problem` series. If uploads are only slow, its reason is
       # "none".
@@ -407,9 +481,10 @@ groups:
           )
         labels: {severity: warning}
         annotations:
-          summary: >-
+          summary: &OffsiteCopyTooOld >-
             The copy of {{ $labels.namespace }} in the bucket is {{ $value | humanizeDuration }} old or more. Known
             problem: {{ $labels.reason }}.
+          description: *OffsiteCopyTooOld
           runbook: docs/alerts.md#offsitecopytooold
       # This alert covers problems that OffsiteCopyTooOld misses. The age stays low if the journal is uploaded but
       # snapshots are not, and a rehearsal reports no age.
@@ -421,7 +496,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: >-
+          summary: &OffsiteProblemLasts >-
             The backup service in {{ $labels.namespace }} has a persistent problem with its bucket:
             {{ $labels.reason }}.
+          description: *OffsiteProblemLasts
           runbook: docs/alerts.md#offsiteproblemlasts

@@ -272,6 +272,7 @@ tests:
           - exp_labels: {namespace: production, severity: critical}
             exp_annotations:
               summary: Prometheus finds no ha-counter pods in production.
+              description: Prometheus finds no ha-counter pods in production.
               runbook: docs/alerts.md#nothingwatched
   - name: nothing pages while a second stack's members wait for their first epoch
     interval: 1m
@@ -540,6 +541,147 @@ tests:
     promql_expr_test:
       - {eval_time: 21m, expr: *firing, exp_samples: *decides_nothing}
       - {eval_time: 40m, expr: *paged, exp_samples: []}
+  - name: a lost member pages on time while the API comes and goes, and its alerts last until it is back
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'controller_decisions_total{namespace="n", row="wait"}', values: 0+80x30}
+      - series: controller_has_quorum{namespace="n"}
+        values: 1x4 stale 1x4 stale 1x4 stale 1x4 stale 1x4 stale 1x2
+      - series: controller_members_wanted{namespace="n"}
+        values: 3x4 stale 3x4 stale 3x4 stale 3x4 stale 3x4 stale 3x2
+      - series: controller_members_voting{namespace="n"}
+        values: 2x4 stale 2x4 stale 2x4 stale 2x4 stale 2x4 stale 2 3x1
+      - series: controller_all_well{namespace="n"}
+        values: 0x4 stale 0x4 stale 0x4 stale 0x4 stale 0x4 stale 0 1x1
+    promql_expr_test:
+      - eval_time: 30m
+        expr: &minutes_fired 'sum by (alertname) (count_over_time(ALERTS{alertstate="firing"}[1d]))'
+        exp_samples:
+          - {labels: '{alertname="EtcdMemberMissing"}', value: 28}
+          - {labels: '{alertname="EtcdQuorumAtRisk"}', value: 24}
+          - {labels: '{alertname="ControllerWaits"}', value: 16}
+      - {eval_time: 31m, expr: *firing, exp_samples: []}
+  - name: a lost member pages after 11 minutes, although the controller is replaced meanwhile
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'controller_decisions_total{namespace="n", pod="a", row="all_well"}', values: 0+20x10 200x6 stale}
+      - {series: 'controller_decisions_total{namespace="n", pod="a", row="wait"}', values: 0x10 120+120x6 stale}
+      - {series: 'controller_has_quorum{namespace="n", pod="a"}', values: 1x17 stale}
+      - {series: 'controller_members_wanted{namespace="n", pod="a"}', values: 3x17 stale}
+      - {series: 'controller_members_voting{namespace="n", pod="a"}', values: 3x10 2x6 stale}
+      - &new_controller
+        series: process_start_time_seconds{namespace="n", pod="b", app_kubernetes_io_part_of="ha-counter"}
+        values: _x19 1110x30
+      - {series: 'controller_decisions_total{namespace="n", pod="b", row="all_well"}', values: _x19 0x30}
+      - &new_decisions {series: 'controller_decisions_total{namespace="n", pod="b", row="wait"}', values: _x19 9+120x30}
+      - &new_quorum {series: 'controller_has_quorum{namespace="n", pod="b"}', values: _x19 1x30}
+      - &new_wanted {series: 'controller_members_wanted{namespace="n", pod="b"}', values: _x19 3x30}
+      - {series: 'controller_members_voting{namespace="n", pod="b"}', values: _x19 2x30}
+    promql_expr_test:
+      - {eval_time: 19m, expr: *paged, exp_samples: []}
+      - {eval_time: 21m, expr: *paged, exp_samples: [{labels: '{alertname="EtcdQuorumAtRisk"}', value: 1}]}
+  - name: an update pages nobody, although all members are healthy only before a new controller's first scrape
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'controller_decisions_total{namespace="n", pod="a", row="all_well"}', values: 0+20x10 200x6 stale}
+      - {series: 'controller_has_quorum{namespace="n", pod="a"}', values: 1x17 stale}
+      - {series: 'controller_members_wanted{namespace="n", pod="a"}', values: 3x17 stale}
+      - {series: 'controller_members_voting{namespace="n", pod="a"}', values: 3x10 2x6 stale}
+      - *new_controller
+      - {series: 'controller_decisions_total{namespace="n", pod="b", row="all_well"}', values: _x19 1x7 2+20x20}
+      - *new_decisions
+      - *new_quorum
+      - *new_wanted
+      - {series: 'controller_members_voting{namespace="n", pod="b"}', values: _x19 2x7 3x20}
+    promql_expr_test:
+      - {eval_time: 40m, expr: *paged, exp_samples: []}
+  - name: an update that takes eight minutes for each member pages nobody while the API comes and goes
+    interval: 1m
+    input_series:
+      - *watched
+      - series: controller_decisions_total{namespace="n", row="all_well"}
+        values: 0+20x10 200x7 201x7 202x7 203+20x9
+      - {series: 'controller_has_quorum{namespace="n"}', values: 1x16 stale _ 1x5 stale _ 1x5 stale _ 1x9}
+      - {series: 'controller_members_wanted{namespace="n"}', values: 3x16 stale _ 3x5 stale _ 3x5 stale _ 3x9}
+      - {series: 'controller_members_voting{namespace="n"}', values: 3x10 2x5 stale _ 2x5 stale _ 2x5 stale _ 3x9}
+    promql_expr_test:
+      - {eval_time: 44m, expr: *paged, exp_samples: []}
+  - name: a replaced controller's last values fire nothing, after its successor has replaced a member
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'controller_has_quorum{namespace="n", pod="a"}', values: 1x17 stale}
+      - {series: 'controller_members_wanted{namespace="n", pod="a"}', values: 3x17 stale}
+      - {series: 'controller_members_voting{namespace="n", pod="a"}', values: 3x15 2x1 stale}
+      - {series: 'controller_etcd_alarms{namespace="n", pod="a", alarm="NOSPACE"}', values: 0x16 1 stale}
+      - {series: 'controller_etcd_database_quota_bytes{namespace="n", pod="a", member="etcd-0"}', values: 100x17 stale}
+      - series: controller_etcd_database_in_use_bytes{namespace="n", pod="a", member="etcd-0"}
+        values: 60x15 80x1 stale
+      - *new_quorum
+      - *new_wanted
+      - {series: 'controller_members_voting{namespace="n", pod="b"}', values: _x19 3x30}
+      - {series: 'controller_etcd_alarms{namespace="n", pod="b", alarm="NOSPACE"}', values: _x19 0x30}
+      - {series: 'controller_etcd_database_quota_bytes{namespace="n", pod="b", member="etcd-0"}', values: _x19 100x30}
+      - {series: 'controller_etcd_database_in_use_bytes{namespace="n", pod="b", member="etcd-0"}', values: _x19 60x30}
+    promql_expr_test:
+      - {eval_time: 30m, expr: *minutes_fired, exp_samples: []}
+  - name: a short election and a short alarm page nobody, although a gap follows them
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'controller_epoch{namespace="n"}', values: 1x30}
+      - {series: 'controller_has_quorum{namespace="n"}', values: 1x10 0 stale _x3 1x10}
+      - {series: 'controller_etcd_alarms{namespace="n", alarm="NOSPACE"}', values: 0x10 1 stale _x3 0x10}
+    promql_expr_test:
+      - {eval_time: 25m, expr: *minutes_fired, exp_samples: []}
+  - name: "EtcdWithoutLeader: follows the members during a gap"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'controller_has_quorum{namespace="n"}', values: 0x4 stale 0x4 stale}
+      - series: etcd_server_has_leader{namespace="n", pod="etcd-0", app_kubernetes_io_part_of="ha-counter"}
+        values: 0x12 1x10
+    promql_expr_test:
+      - {eval_time: 20m, expr: *minutes_fired, exp_samples: [{labels: '{alertname="EtcdWithoutLeader"}', value: 12}]}
+  - name: an alarm and a full database keep firing while the API comes and goes, and resolve at once
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'controller_etcd_alarms{namespace="n", alarm="NOSPACE"}', values: 1x3 stale _ 1x3 stale _ 1 0x9}
+      - series: controller_etcd_database_quota_bytes{namespace="n", member="etcd-0"}
+        values: 100x3 stale _ 100x3 stale _ 100x10
+      - series: controller_etcd_database_in_use_bytes{namespace="n", member="etcd-0"}
+        values: 99x3 stale _ 99x3 stale _ 99 50x9
+    promql_expr_test:
+      - eval_time: 20m
+        expr: *minutes_fired
+        exp_samples:
+          - {labels: '{alertname="EtcdAlarmStands"}', value: 12}
+          - {labels: '{alertname="EtcdDatabaseNearlyFull"}', value: 8}
+  - name: the controller's alerts resolve five minutes after its last values
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'controller_has_quorum{namespace="n"}', values: 1x20 stale}
+      - {series: 'controller_members_wanted{namespace="n"}', values: 3x20 stale}
+      - {series: 'controller_members_voting{namespace="n"}', values: 2x20 stale}
+      - {series: 'controller_all_well{namespace="n"}', values: 0x20 stale}
+      - {series: 'controller_etcd_alarms{namespace="n", alarm="NOSPACE"}', values: 1x20 stale}
+      - {series: 'controller_etcd_database_quota_bytes{namespace="n", member="etcd-0"}', values: 100x20 stale}
+      - {series: 'controller_etcd_database_in_use_bytes{namespace="n", member="etcd-0"}', values: 99x20 stale}
+    promql_expr_test:
+      - eval_time: 24m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="EtcdMemberMissing"}', value: 1}
+          - {labels: '{alertname="EtcdQuorumAtRisk"}', value: 1}
+          - {labels: '{alertname="ControllerWaits"}', value: 1}
+          - {labels: '{alertname="EtcdAlarmStands"}', value: 1}
+          - {labels: '{alertname="EtcdDatabaseNearlyFull"}', value: 1}
+      - {eval_time: 26m, expr: *firing, exp_samples: []}
   - name: a first deployment pages nobody, even if the API is away before and after its first decisions
     interval: 1m
     input_series:
@@ -685,6 +827,7 @@ tests:
           - exp_labels: {namespace: n, reason: the keys are refused, severity: warning}
             exp_annotations:
               summary: "The copy of n in the bucket is 5m 30s old or more. Known problem: the keys are refused."
+              description: "The copy of n in the bucket is 5m 30s old or more. Known problem: the keys are refused."
               runbook: docs/alerts.md#offsitecopytooold
   - name: OffsiteProblemLasts
     interval: 1m

@@ -135,9 +135,8 @@ def test_series_of_alerts_begin_at_zero():
 
 @needs_promtool
 def test_alert_fires_if_nothing_was_ever_watched(tmp_path):
-    annotations = ALERTS["NothingWatched"]["annotations"] | {
-        "summary": "Prometheus finds no ha-counter pods in any namespace."
-    }
+    text = "Prometheus finds no ha-counter pods in any namespace."
+    annotations = ALERTS["NothingWatched"]["annotations"] | {"summary": text, "description": text}
     labels = {"app_kubernetes_io_part_of": "ha-counter", "severity": "critical"}
     alerts = [{"exp_labels": labels, "exp_annotations": annotations}]
     test = {"alert_rule_test": [{"eval_time": "6m", "alertname": "NothingWatched", "exp_alerts": alerts}]}
@@ -173,9 +172,17 @@ def test_every_alert_has_severity_and_runbook():
         assert leads_somewhere(ROOT / "README.md", alert["annotations"]["runbook"]), name
 
 
-def test_summaries_use_only_known_labels():
+def test_every_description_begins_with_summary():
+    """Common chat templates show only the description."""
     for name, alert in ALERT_RULES:
-        grouped = re.findall(r"\bby \(([\w, ]+)\)", alert["expr"])
+        assert alert["annotations"].get("description", "").startswith(alert["annotations"]["summary"]), name
+
+
+def test_summaries_use_only_known_labels():
+    recorded = {rule["record"]: rule["expr"] for rule in rules() if "record" in rule}
+    for name, alert in ALERT_RULES:
+        expression = re.sub(r"namespace:[\w:]+", lambda match: recorded[match[0]], alert["expr"])
+        grouped = re.findall(r"\bby \(([\w, ]+)\)", expression)
         known = set(", ".join(grouped).split(", ")) if grouped else {"namespace", "pod"}
         assert set(re.findall(r"\$labels\.(\w+)", alert["annotations"]["summary"])) <= known, name
 

@@ -10,6 +10,7 @@ import yaml
 
 from ha_counter.resources.shared import labels
 from tests.docs.pages import ROOT, blocks
+from tests.infra.configs import config_run
 from tests.monitoring.files import DASHBOARD, needs_promtool
 from tests.monitoring.promtool import RULES, promtool_errors
 
@@ -69,34 +70,50 @@ def seconds(duration):
     return int(number) * {"s": 1, "m": 60}[unit]
 
 
-@pytest.fixture(scope="module")
-def target(tmp_path_factory):
-    """Return the labels that Prometheus gives to a member's pod with the configuration in docs/monitoring.md."""
+def member_targets(phases, folder):
+    """Return the labels of the targets that the configuration in docs/monitoring.md keeps, of one member per phase."""
     config = page_yaml("scrape_configs")
     assert [ROOT / file for file in config.pop("rule_files")] == [RULES]
     [job] = config["scrape_configs"]
     # Debian's Prometheus lacks Kubernetes service discovery, so use static targets with the labels that it would add.
     [discovery] = job.pop("kubernetes_sd_configs")
     assert discovery == {"role": "pod", "namespaces": {"names": ["ha-counter"]}}
-    pod = {"namespace": "ha-counter", "pod_name": "etcd-0"}
+    pod = {"namespace": "ha-counter"}
     pod |= {"pod_label_" + re.sub(r"\W", "_", name): value for name, value in labels("etcd", "database").items()}
     job["static_configs"] = [
         {
             "targets": [f"127.0.0.1:{port}"],
             "labels": {
                 f"__meta_kubernetes_{name}": value
-                for name, value in (pod | {"pod_container_port_name": port_name}).items()
+                for name, value in (
+                    pod | {"pod_name": f"etcd-{member}", "pod_phase": phase, "pod_container_port_name": port_name}
+                ).items()
             },
         }
+        for member, phase in enumerate(phases)
         for port_name, port in (("client", 2379), ("metrics", 2381))
     ]
-    file = tmp_path_factory.mktemp("prometheus") / "prometheus.yml"
+    file = folder / "prometheus.yml"
     file.write_text(yaml.safe_dump(config))
     command = ["promtool", "check", "service-discovery", "--timeout=2s", str(file), job["job_name"]]
     targets = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)
-    [kept] = [each["labels"] for each in targets if each["labels"]]
+    return [each["labels"] for each in targets if each["labels"]]
+
+
+@pytest.fixture(scope="module")
+def target(tmp_path_factory):
+    """Return the labels that Prometheus gives to a running member's pod."""
+    [kept] = member_targets(["Running"], tmp_path_factory.mktemp("prometheus"))
     assert kept["__address__"] == "127.0.0.1:2381"
     return kept
+
+
+@needs_promtool
+def test_terminated_pods_are_not_scraped(tmp_path):
+    """PodSilent would fire until they are deleted. It must still fire for a pod that can't start."""
+    targets = member_targets(["Running", "Pending", "Failed", "Succeeded"], tmp_path)
+
+    assert sorted(each["pod"] for each in targets) == ["etcd-0", "etcd-1"]
 
 
 def grafana_query(query, cluster):
@@ -167,6 +184,13 @@ def test_ranges_of_rules_span_four_scrapes():
     ranges = re.findall(r"\[(\d+[sm])\]", RULES.read_text())
 
     assert min(map(seconds, ranges)) >= 4 * max(CHART_SCRAPE_INTERVALS.values())
+
+
+def test_operator_gets_all_rules():
+    """The golden files leave out the rules."""
+    [resource] = [each for each in config_run("monitoring-operator").resources if "PrometheusRule" in each.type]
+
+    assert resource.inputs["spec"] == yaml.safe_load(RULES.read_text())
 
 
 def test_kube_prometheus_stack_values_are_complete():
