@@ -40,6 +40,7 @@ class HighestNumbers:
     by_name: dict[str, int] = field(default_factory=dict)
     without_number: set[str] = field(default_factory=set)  # the names that lack a number in at least one line
     skipped: list[str] = field(default_factory=list)  # a message for each line that is not empty, and has no number
+    sums: set[str] = field(default_factory=set)  # the names whose number is the sum of all other lines, if two or more
 
 
 @dataclass(frozen=True)
@@ -86,6 +87,7 @@ def parse_file(content: bytes) -> HighestNumbers:
     rows = _read_rows(_decode(content))
     has_delimiters = any(row.delimiter != " " and _NUMBER.fullmatch(row.cells[-1]) for row in rows)
     highest, headings, is_at_top = HighestNumbers(), set[str](), True
+    entries: list[tuple[str, int]] = []
     for row in rows:
         line = f"line {row.line_number}, {_quote(row.text)}"
         if _RULER_OR_ROW_COUNT.fullmatch(row.text):
@@ -104,9 +106,12 @@ def parse_file(content: bytes) -> HighestNumbers:
                 highest.without_number.add(name)
             else:
                 highest.by_name[name] = max(number, highest.by_name.get(name, 0))
+                entries.append((name, number))
                 is_at_top = False
     if not highest.by_name:
         raise CommandError("no line has a counter's name and its highest number, such as: orders,449")
+    overall = sum(number for _, number in entries)
+    highest.sums = {name for name, number in entries if len(entries) > 2 and 2 * number == overall}
     return highest
 
 

@@ -55,7 +55,10 @@ class Plan:
     def _describe_group(self, names: Sequence[str], listed: Sequence[str], similar: Mapping[str, str]) -> Iterator[str]:
         """Yield a line for each listed name, and one for all the other names."""
         for name, row in zip(listed, format_rows([self._cells(name) for name in listed]), strict=True):
-            yield f"{row} (similar to {similar[name]})" if name in similar else row
+            notes = [f"(similar to {similar[name]})"] if name in similar else []
+            if name in self.highest.sums and name not in self.totals.by_name:
+                notes.append("(the sum of all other lines, so this may be a totals row)")
+            yield " ".join([row, *notes])
         if jumps := [self.jumps[name] for name in {*names} - {*listed}]:
             yield f"  and {len(jumps):,} more, which jump by at most {max(jumps):,}. --dry-run lists them all"
 
