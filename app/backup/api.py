@@ -97,6 +97,11 @@ class File(Resource):
 
     def on_get(self, request: falcon.Request, response: falcon.Response, name: str) -> None:
         path = self._backup.exported.get(name)
+        if path is None and name.startswith("export-"):
+            raise UnknownSnapshotError(
+                "This export is gone, because another export has replaced it, or the backup service has restarted. "
+                "Export again, one at a time."
+            )
         if path is None:
             snapshot = self._backup.find_snapshot(name)
             path = self._backup.verified_file(snapshot)

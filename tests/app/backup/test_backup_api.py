@@ -27,3 +27,9 @@ def test_file_that_members_cannot_restore_is_rejected():
     response = testing.TestClient(create_app(backup)).simulate_put("/files", body=b"a snapshot")
     assert (response.status_code, backup.upload.called) == (413, False)
     assert "has 10 bytes, but the members' volumes can restore at most 9" in response.json["description"]
+
+
+def test_replaced_export_names_the_cause():
+    response = testing.TestClient(create_app(Mock(exported={}))).simulate_get("/files/export-0123456789ab")
+    assert response.status_code == 404
+    assert "another export has replaced it" in response.json["description"]
