@@ -82,8 +82,6 @@ def add_commands(parser: argparse.ArgumentParser) -> None:
         "upload": "add a snapshot from stdin, if etcd can start from it",
     }
     parsers = {name: commands.add_parser(name, help=text, description=text) for name, text in helps.items()}
-    # In earlier versions, this option skipped the wait until the snapshot was verified. It has no effect now.
-    parsers["snapshot"].add_argument("--no-wait", action="store_true", help=argparse.SUPPRESS)
     parsers["snapshots"].add_argument("--format", choices=("table", "json"), default="table", help="(default: table)")
     parsers["export"].add_argument(
         "snapshot",

@@ -15,18 +15,19 @@ def main() -> int:
     add_arguments(parser)
     parser.add_argument("command", help="the ha-counter command, such as status")
     parser.add_argument("words", nargs=argparse.REMAINDER, help="the command's options and arguments")
-    return parser.run(lambda arguments: run(arguments, arguments.command, arguments.words))
+    return parser.run(_run)
 
 
-def run(where: argparse.Namespace, command: str, words: list[str]) -> None:
-    """Run the command, and exit with its code. `where` has the options that choose a stack and its cluster."""
-    target = target_of(where, deletes=command in ("restore", "replace-member", "move-member"))
+def _run(arguments: argparse.Namespace) -> None:
+    """Run the command, and exit with its code."""
+    command = arguments.command
+    target = target_of(arguments, deletes=command in ("restore", "replace-member", "move-member"))
     deployment = target.deployment
     flags = [f"--context={deployment.kube.context.name}", f"--namespace={deployment.namespace}"]
     flags += [f"--kubeconfig={deployment.kubeconfig}"] if deployment.kubeconfig else []
     # Lock the local cluster during a restore, so that no other command changes the deployment at the same time.
     with cluster.lock(target.layout.name) if target.layout and command == "restore" else contextlib.nullcontext():
-        ha_counter([*flags, command, *words], prog_name="ha-counter")
+        ha_counter([*flags, command, *arguments.words], prog_name="ha-counter")
 
 
 if __name__ == "__main__":

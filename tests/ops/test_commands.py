@@ -10,7 +10,6 @@ from ha_counter.kube.kubeconfig import find_context
 from local.cluster import cluster
 from local.layout import find_or_create
 from ops import commands
-from ops.former import snapshots as former_snapshots
 from ops.target import Target
 from tests.api_server import write_kubeconfig
 from tests.app.fake_http_server import FakeHttpServer, json_answer
@@ -27,23 +26,13 @@ def ha_counter(monkeypatch):
     return commands.ha_counter
 
 
-@pytest.mark.parametrize(
-    ("program", "typed", "passed"),
-    [
-        (commands, "--context=prod status --output=json", "status --output=json"),
-        (commands, "--context=prod export --yes -- -x", "export --yes -- -x"),
-        (former_snapshots, "take --context=prod", "snapshot"),
-        (former_snapshots, "list --context=prod --format=json", "snapshots --output=json"),
-        (former_snapshots, "export --context=prod --file=a.db --snapshot=old", "export --snapshot=old -- a.db"),
-        (former_snapshots, "restore --context=prod --snapshot=old --yes", "restore --yes -- old"),
-    ],
-)
-def test_command_gets_the_stacks_deployment(ha_counter, monkeypatch, program, typed, passed):
-    monkeypatch.setattr(sys, "argv", ["program", *typed.split()])
+@pytest.mark.parametrize("words", ["status --output=json", "export --yes -- -x"])
+def test_command_gets_the_stacks_deployment(ha_counter, monkeypatch, words):
+    monkeypatch.setattr(sys, "argv", ["program", "--context=prod", *words.split()])
 
-    assert program.main() == 0
+    assert commands.main() == 0
 
-    assert ha_counter.call_args.args == (["--context=prod", "--namespace=ha-counter", *passed.split()],)
+    assert ha_counter.call_args.args == (["--context=prod", "--namespace=ha-counter", *words.split()],)
 
 
 @pytest.mark.usefixtures("is_up")

@@ -173,14 +173,6 @@ def test_config_option_overrides_stack_value(monkeypatch, capsys):
         assert "sesame" not in error
 
 
-@pytest.mark.parametrize("name", ["render", "snapshots", "deploy"])
-def test_previous_module_names_still_work(name):
-    help_text = subprocess.check_output(
-        [sys.executable, "-m", f"local.{name}", "--help"], cwd=PROJECT_FOLDER, text=True
-    )
-    assert help_text.startswith("usage: python -m ")
-
-
 # The diagrams.
 
 

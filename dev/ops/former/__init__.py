@@ -1,1 +1,0 @@
-"""Compatibility wrappers for the commands that the first release documented as `python -m local.NAME`."""
