@@ -4,7 +4,7 @@ import importlib.util
 import re
 
 from tests.docs.makefile import MAKEFILE, TARGETS, VARIABLES
-from tests.docs.pages import PAGES, ROOT, code_lines
+from tests.docs.pages import PAGES, ROOT, code_lines, script
 
 _MAKE = re.compile(r"(?<![\w./-])make((?: +(?:[a-z][a-z0-9-]*|[A-Z]+=\S*))+)")
 _VARIABLE = re.compile(r"^([A-Z]+)=\S*$")
@@ -19,9 +19,17 @@ def test_pages_name_only_what_exists():
 
 
 def test_missing_names_are_found():
-    lines = ["$ make fly WINGS=2", "python -m local.wings up", "dev/wings.py", "make lint       # make a cup of tea"]
+    lines = ["$ make fly WINGS=2", "python -m local.wings up", "dev/wings.py"]
 
     assert missing(lines) == ["make fly", "WINGS=", "python -m local.wings", "dev/wings.py"]
+
+
+def test_commands_have_no_comments():
+    """zsh has no comments at its prompt, so it would pass their words to the command."""
+    commands = [line for page in PAGES for line in script(page.read_text()).splitlines()]
+
+    assert len(commands) > 100
+    assert [line for line in commands if re.search(r"(^|\s)#", line)] == []
 
 
 def test_all_targets_are_phony():
@@ -42,7 +50,7 @@ def test_new_pulumi_stack_changes_no_tracked_file():
 
 def missing(lines):
     """Return the names in these lines that don't exist in this repository."""
-    return [name for line in lines for name in _missing(line.partition("  # ")[0])]
+    return [name for line in lines for name in _missing(line)]
 
 
 def _missing(line):
