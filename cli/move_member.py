@@ -43,8 +43,6 @@ def _blocking_reason(deployment: Deployment, member: int) -> str:
         return reason
     if not healthy_member.may_delete(deployment):
         return "you need the permission `delete` on pods and PersistentVolumeClaims"
-    if not current.prefers_other_zones:
-        return "the deployed release does not spread members over zones. Run `pulumi up` first"
     if len(current.member_nodes) < current.size:
         return "all members must be ready, but the node of one is gone"
     node = current.member_nodes[member]["metadata"]["name"]

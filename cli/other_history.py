@@ -43,8 +43,8 @@ def describe_risk(deployment: Deployment) -> str:
             "Warning: the backup service or its bucket may have higher totals, and this restore may discard them "
             f"permanently ({error})."
         )
-    # Release 1.1.0 lacks `is_readable`. A rehearsal needs no warning, because it never writes to the bucket.
-    if bucket.get("is_readable", True) or bucket["read_only"] or bucket["has_other_history"]:
+    # A rehearsal needs no warning, because it never writes to the bucket.
+    if not bucket or bucket["is_readable"] or bucket["read_only"] or bucket["has_other_history"]:
         return ""
     problem = bucket["problem"] or "the backup service has not read the bucket yet"
     return f"Warning: the bucket may have higher totals, and this restore may discard them permanently ({problem})."
@@ -86,4 +86,4 @@ def confirm_merge(deployment: Deployment, yes: bool) -> None:
 def _bucket_status(deployment: Deployment) -> Mapping[str, Any]:
     """Return the backup service's bucket status, or {} if no bucket is configured. Raises CommandError."""
     overview = commands.overview(backup_client(deployment.kube, deployment.namespace, _OVERVIEW_TIMEOUT))
-    return overview.get("offsite") or {}
+    return overview["offsite"] or {}

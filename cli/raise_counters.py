@@ -46,7 +46,6 @@ def raise_counters(deployment: Deployment, highest: HighestNumbers, yes: bool) -
     raised: list[str] = []
     failures: dict[str, str] = {}
     if plan.jumps:
-        replicas.raise_totals(deployment.kube, deployment.namespace, {})  # fails before the prompt if they are too old
         changes = f"{plan.describe(is_complete=False)}\nTo lower a counter again, you would have to delete it."
         if yes:
             print(changes, file=sys.stderr)

@@ -211,6 +211,5 @@ def _totals_in(deployment: Deployment, snapshot: Snapshot | None) -> Totals:
     try:
         return Totals(commands.totals_in(backup_client(deployment.kube, deployment.namespace), snapshot["name"]))
     except CommandError as error:
-        reason = error if "named_counters" in snapshot else "it runs an earlier release"
-        problem = f"Could not read the snapshot's totals from the backup service: {reason}."
+        problem = f"Could not read the snapshot's totals from the backup service: {error}."
         return Totals({"": snapshot["count"]}, is_known=False, problem=problem)

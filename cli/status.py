@@ -24,7 +24,7 @@ def status_lines(status: dict[str, Any], stored: Totals) -> Iterator[str]:
     count = "not known" if status["count"] is None else f"{status['count']:,}"
     rate = f", {status['rates'][-1][1]:,.0f} per second across all counters" if status["rates"] else ""
     offsite = (status["backup"] or {}).get("offsite")
-    if offsite and offsite.get("read_only"):
+    if offsite and offsite["read_only"]:
         yield REHEARSAL_NOTICE
     yield "\n".join(status["troubles"]) or "All is well"
     yield f"Count     {count}{rate}, count epoch {status['epoch'] or 'not known'}"
@@ -35,7 +35,7 @@ def status_lines(status: dict[str, Any], stored: Totals) -> Iterator[str]:
     yield f"Backup    {_describe_backup(status['backup'])}"
     if offsite:
         yield f"Bucket    {describe_bucket(offsite)}"
-    yield f"Release   {status.get('release', 'before 1.0.0')}"
+    yield f"Release   {status['release']}"
 
 
 def _describe_named(stored: Totals) -> str:
@@ -79,7 +79,7 @@ def print_status(deployment: Deployment, output_format: str = "table") -> int:
     except CommandError as error:
         raise CommandError("\n".join([str(error), *_controller_message(deployment), *problems])) from error
     status["troubles"] = [*map(deployment.complete_commands, status["troubles"]), *problems]
-    offsite = (status.get("backup") or {}).get("offsite")
+    offsite = (status["backup"] or {}).get("offsite")
     if offsite and offsite["problem"]:
         offsite["problem"] = deployment.complete_commands(offsite["problem"])
     stored = _first_totals(deployment, status)
@@ -105,7 +105,7 @@ def _controller_message(deployment: Deployment) -> Iterator[str]:
 
 def _first_totals(deployment: Deployment, status: dict[str, Any]) -> Totals:
     """Return the first counters' totals. Query only the leader, because an unreachable member would cause a delay."""
-    leader = next((member["name"] for member in status["members"] if member.get("leads")), None)
+    leader = next((member["name"] for member in status["members"] if member["leads"]), None)
     if leader is None:
         return Totals({}, is_known=False, problem="not known")
     try:  # read one extra total, because the first may belong to the unnamed counter

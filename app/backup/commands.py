@@ -10,7 +10,7 @@ from urllib.request import Request
 
 from service import web
 
-# The snapshot fields to print, as a table or as JSON. Earlier releases don't report the `named_*` fields.
+# The snapshot fields to print, as a table or as JSON.
 _FIELDS = ("name", "time", "reason", "revision", "count", "named_counters", "named_sum", "size", "proven", "log")
 _COLUMN_TITLES = {"named_counters": "named counters", "named_sum": "their sum", "log": "log after it"}
 _NUMERIC_FIELDS = ("revision", "count", "named_counters", "named_sum", "size")
@@ -121,8 +121,8 @@ def run(arguments: argparse.Namespace, port: int) -> int:
 def format_overview(content: Mapping[str, Any], output_format: str) -> str:
     """Format the overview as a table or as JSON."""
     if output_format == "json":
-        snapshots = [{field: one.get(field) for field in _FIELDS} for one in content["snapshots"]]
-        return json.dumps({"snapshots": snapshots, "offsite": content.get("offsite")})
+        snapshots = [{field: one[field] for field in _FIELDS} for one in content["snapshots"]]
+        return json.dumps({"snapshots": snapshots, "offsite": content["offsite"]})
     log = content["log"]
     journal_status = "none yet"
     if log["complete_at"] is not None:
@@ -131,7 +131,7 @@ def format_overview(content: Mapping[str, Any], output_format: str) -> str:
         [
             format_table(content["snapshots"]),
             f"journal: {journal_status}{'; ' if log['problem'] else ''}{log['problem'] or ''}",
-            *([f"bucket: {describe_bucket(content['offsite'])}"] if content.get("offsite") else []),
+            *([f"bucket: {describe_bucket(content['offsite'])}"] if content["offsite"] else []),
             *(f"can't use {sentence}" for sentence in content["passed_over"]),
         ]
     )
@@ -139,7 +139,7 @@ def format_overview(content: Mapping[str, Any], output_format: str) -> str:
 
 def describe_count(content: Mapping[str, Any]) -> str:
     """Return a one-line summary of the counters in a snapshot or an exported file."""
-    count, counters = f"count {content['count']}", content.get("named_counters")
+    count, counters = f"count {content['count']}", content["named_counters"]
     if counters is None:
         return f"{count}, named counters unknown"
     if not counters:
@@ -151,7 +151,7 @@ def describe_bucket(offsite: Mapping[str, Any]) -> str:
     """Return the age of the newest copy in the bucket, and the bucket's URL and problem if `offsite` has them."""
     age = offsite["age"]
     copy = "no complete copy since backup started" if age is None else f"newest copy {age:,.0f} s old"
-    if offsite.get("read_only"):  # earlier releases don't report this field
+    if offsite.get("read_only"):
         copy = "read-only"
     return "; ".join(filter(None, (offsite.get("url"), copy, offsite["problem"])))
 
@@ -159,7 +159,7 @@ def describe_bucket(offsite: Mapping[str, Any]) -> str:
 def format_table(snapshots: Sequence[Snapshot]) -> str:
     """Return a table of snapshots, with numbers right-aligned and all other columns left-aligned."""
     rows = [[_COLUMN_TITLES.get(field, field) for field in _FIELDS]]
-    rows += [[_format_cell(field, snapshot.get(field)) for field in _FIELDS] for snapshot in snapshots]
+    rows += [[_format_cell(field, snapshot[field]) for field in _FIELDS] for snapshot in snapshots]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     return "\n".join(
         "  ".join(

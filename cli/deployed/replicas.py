@@ -7,8 +7,9 @@ from typing import Any
 
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Object
+from ha_counter.names import LOOPBACK_PORT
 from tools.kube.kube import Kube
-from tools.kube.pod_http import NotFoundError, call_pod, first_pod, pods_of
+from tools.kube.pod_http import call_pod, first_pod, pods_of
 from tools.waiting import wait_for
 
 # Seconds to wait for a raise. The replica itself waits three seconds for etcd.
@@ -54,13 +55,7 @@ def knows_totals(kube: Kube, namespace: str) -> bool:
 def raise_totals(kube: Kube, namespace: str, numbers: Mapping[str, int]) -> dict[str, Any]:
     """Have a replica raise counters, and return its response (see `RaiseTotals`). Raises CommandError."""
     pod, body = first_pod(kube, namespace, "counter"), json.dumps(numbers).encode()
-    if port := _variable(pod, "LOOPBACK_PORT"):
-        with suppress(NotFoundError):
-            return dict(json.loads(call_pod(kube, pod, int(port), "PUT", "/raise", body, timeout=_RAISE_TIMEOUT)))
-    raise CommandError(
-        f"the replica {pod['metadata']['name']} is too old to raise counters. Upgrade the deployment to 1.8.0 or "
-        "later, or follow the runbook of its release"
-    )
+    return dict(json.loads(call_pod(kube, pod, LOOPBACK_PORT, "PUT", "/raise", body, timeout=_RAISE_TIMEOUT)))
 
 
 def may_hold_newest_count(kube: Kube, namespace: str) -> bool:
@@ -77,23 +72,14 @@ def may_hold_newest_count(kube: Kube, namespace: str) -> bool:
             answer = _read(kube, pod, "/status")
         if answer.get("count") is not None:
             return False
-        # Assume that a replica remembers a count if it does not answer, or if its release predates this field.
+        # Assume that a replica remembers a count if it does not answer.
         is_remembered = is_remembered or answer.get("remembers_count", True)
     return is_remembered
 
 
 def _read(kube: Kube, pod: Object, path: str) -> dict[str, Any]:
-    """GET a path from a replica, and return the JSON response. Raises CommandError.
-
-    The loopback port needs no token. Before 1.8.0, a replica has that port only if it requires tokens.
-    """
-    return dict(json.loads(call_pod(kube, pod, int(_variable(pod, "LOOPBACK_PORT") or 8080), "GET", path)))
-
-
-def _variable(pod: Object, name: str) -> str:
-    """Return the value of an environment variable of a pod or its template, or "" if it is not set."""
-    variables = _counter_container(pod["spec"].get("containers", [])).get("env", [])
-    return next((each.get("value", "") for each in variables if each["name"] == name), "")
+    """GET a path from a replica, and return the JSON response. Raises CommandError."""
+    return dict(json.loads(call_pod(kube, pod, LOOPBACK_PORT, "GET", path)))
 
 
 def _is_running(pod: Object) -> bool:

@@ -72,8 +72,7 @@ def read(kube: Kube, namespace: str, limit: int = 0) -> Totals:
     if count is None and stored.of("") != "invalid" and pods_of(kube, namespace, "counter"):
         problem = "The replicas don't answer, and may remember higher totals than etcd has."
         return replace(stored, is_known=bool(stored.by_name), problem=problem)
-    # Releases without named counters store the count under other keys, so only their replicas can report it.
-    return replace(stored, by_name={"": count, **stored.by_name}) if count else stored
+    return stored
 
 
 def read_stored(kube: Kube, namespace: str, prefix: str = "", limit: int = 0, member: str = "") -> Totals:

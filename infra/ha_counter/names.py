@@ -47,3 +47,7 @@ PORTS: Mapping[Workload, Mapping[str, int]] = {
     Workload.BACKUP: {"http": 8080, "metrics": 8082},
     Workload.NFS: {"nfs": 2049},
 }
+
+# The replicas' port that the command `ha-counter` uses without a token. It listens only on loopback, so it is not
+# declared as a container port.
+LOOPBACK_PORT = 8083

@@ -98,7 +98,12 @@ def test_product_never_advises_make():
 
 def test_status_is_printed_as_json(run, kube, capsys, monkeypatch):
     kube.totals = dict.fromkeys(["", *"abcde"], 12)
-    status = {"count": 12, "troubles": ["etcd-1 is down"], "members": [{"name": "etcd-0", "leads": True}]}
+    status = {
+        "count": 12,
+        "troubles": ["etcd-1 is down"],
+        "members": [{"name": "etcd-0", "leads": True}],
+        "backup": None,
+    }
     monkeypatch.setattr("cli.deployed.replicas.status", lambda *_: dict(status))
     monkeypatch.setattr("cli.placement.problems", lambda _: [])
     monkeypatch.setattr("cli.deployed.rollouts.problems", lambda *_: [])

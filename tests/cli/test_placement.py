@@ -62,17 +62,16 @@ def test_status_suggests_move_once_zone_is_back(run, monkeypatch, capsys, taint,
 
 
 @pytest.mark.parametrize(
-    ("member_nodes", "pod_spec", "yes", "reason"),
+    ("member_nodes", "yes", "reason"),
     [
-        ("a1", {"affinity": {}}, True, "no other members to keep the count"),
-        ("a1 a1 b1", {}, True, "does not spread members over zones. Run `pulumi up` first"),
-        ("a1 a1 gone1", {"affinity": {}}, True, "all members must be ready"),
-        ("a1 a1 b1", {"affinity": {}}, False, "This moves etcd-0 in namespace .* until then. To confirm"),
-        ("a1 b1 c1", {"affinity": {}}, True, "its node a1 is the best place.* cordon a1`"),
+        ("a1", True, "no other members to keep the count"),
+        ("a1 a1 gone1", True, "all members must be ready"),
+        ("a1 a1 b1", False, "This moves etcd-0 in namespace .* until then. To confirm"),
+        ("a1 b1 c1", True, "its node a1 is the best place.* cordon a1`"),
     ],
 )
-def test_unsafe_or_unconfirmed_move_deletes_nothing(monkeypatch, member_nodes, pod_spec, yes, reason):
-    kube = deployed("a1 b1 c1", member_nodes, **pod_spec)
+def test_unsafe_or_unconfirmed_move_deletes_nothing(monkeypatch, member_nodes, yes, reason):
+    kube = deployed("a1 b1 c1", member_nodes)
     monkeypatch.setattr(cluster_record, "controller_status", lambda *_: {"row": "all_well"})
 
     with pytest.raises(CommandError, match=reason):
@@ -81,7 +80,7 @@ def test_unsafe_or_unconfirmed_move_deletes_nothing(monkeypatch, member_nodes, p
 
 
 def test_prompt_says_that_member_may_stay(monkeypatch):
-    kube = deployed("a1 a2 b1 c1", "a1 b1 c1", affinity={})
+    kube = deployed("a1 a2 b1 c1", "a1 b1 c1")
     monkeypatch.setattr(cluster_record, "controller_status", lambda *_: {"row": "all_well"})
 
     with pytest.raises(CommandError, match="it may be scheduled there again"):

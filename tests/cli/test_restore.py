@@ -12,7 +12,7 @@ from backup.problems import SnapshotError
 from controller.record import ManualRequest, Record, RequestKind
 from ha_counter.kube.objects import named, selector_of
 from tests.cli.deployed import fake_backup
-from tests.cli.deployed.fake_backup import CONTENT, NAMED
+from tests.cli.deployed.fake_backup import CONTENT
 from tests.cli.deployed.fake_deployment import NAMESPACE, RECORD, FakeDeployment
 from tests.terminal import answer_questions
 
@@ -69,7 +69,8 @@ def test_unconfirmed_restore_changes_nothing(run, kube, capsys, monkeypatch, wor
 
 @pytest.fixture
 def other_history(backup):
-    backup.overview = Mock(return_value=backup.overview("") | {"offsite": {"has_other_history": True}})
+    bucket = {"is_readable": True, "has_other_history": True}
+    backup.overview = Mock(return_value=backup.overview("") | {"offsite": bucket})
 
 
 @pytest.mark.parametrize(("members_answer", "own_total"), [(True, 351), (False, 311)])
@@ -237,11 +238,7 @@ def test_restore_with_yes_prints_what_is_lost(run, capsys):
     assert "  credit-notes  351 now, 311 in the snapshot\n" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(
-    ("named", "reason"), [(NAMED, "etcd-backup: out of memory"), ({}, "it runs an earlier release")]
-)
-def test_unreadable_snapshot_totals_are_shown_as_unknown(run, backup, monkeypatch, named, reason):
-    monkeypatch.setattr(fake_backup, "NAMED", named)
+def test_unreadable_snapshot_totals_are_shown_as_unknown(run, backup, monkeypatch):
     backup.totals_in = Mock(side_effect=SnapshotError("out of memory"))
     prompts = answer_questions(monkeypatch, "n")
     assert run("restore", "snapshot-1", "--count=back") == 1
@@ -250,7 +247,7 @@ def test_unreadable_snapshot_totals_are_shown_as_unknown(run, backup, monkeypatc
         "  (no name)      12 now,      10 in the snapshot",
         "  credit-notes  351 now, unknown in the snapshot",
         "  invoices        7 now, unknown in the snapshot",
-        f"Could not read the snapshot's totals from the backup service: {reason}.",
+        "Could not read the snapshot's totals from the backup service: etcd-backup: out of memory.",
         "The counters are rolled back to the restored totals, and all later increments are lost.",
         "Proceed? [y/N] ",
     ]

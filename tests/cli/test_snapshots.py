@@ -33,8 +33,8 @@ def test_snapshot_is_taken_and_listed(run, capsys):
 
 
 @pytest.mark.usefixtures("backup")
-def test_earlier_releases_named_counters_are_unknown(run, capsys, monkeypatch, tmp_path):
-    monkeypatch.setattr(fake_backup, "NAMED", {})
+def test_old_snapshots_named_counters_are_unknown(run, capsys, monkeypatch, tmp_path):
+    monkeypatch.setattr(fake_backup, "NAMED", dict.fromkeys(NAMED))
     assert run("snapshots") == 0
     assert capsys.readouterr().out.splitlines()[1].split()[4:7] == ["10", "unknown", "unknown"]
     assert run("snapshots", "--output=json") == 0

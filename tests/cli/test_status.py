@@ -43,7 +43,7 @@ def test_status_shows_named_counters(run, monkeypatch, capsys, totals, leads, li
 
 
 def test_status_shows_the_bucket():
-    backup = {**HEALTHY["backup"], "offsite": {"age": 75.2, "problem": "the keys are refused"}}
+    backup = {**HEALTHY["backup"], "offsite": {"age": 75.2, "problem": "the keys are refused", "read_only": False}}
 
     lines = status_lines({**HEALTHY, "backup": backup}, Totals({}))
 
@@ -52,7 +52,7 @@ def test_status_shows_the_bucket():
 
 def test_suggested_commands_get_deployment_flags(run, monkeypatch, capsys):
     advice = "run `ha-counter restore latest`"  # as release 1.2.0 gives it
-    backup = {**HEALTHY["backup"], "offsite": {"age": None, "problem": advice}}
+    backup = {**HEALTHY["backup"], "offsite": {"age": None, "problem": advice, "read_only": False}}
     monkeypatch.setattr(replicas, "status", lambda *_: {**HEALTHY, "troubles": [advice], "backup": backup})
     assert run("status") == 1
     assert capsys.readouterr().out.count("`ha-counter restore latest --context prod --namespace ha-counter`") == 2
@@ -110,9 +110,3 @@ def test_unknown_values_are_printed_as_unknown():
         "Release   1.0.0",
     ]
     assert "Backup    none" in status_lines({**HEALTHY, "backup": None}, Totals({}))
-
-
-def test_replica_without_release_counts_as_old():
-    old = {field: value for field, value in HEALTHY.items() if field != "release"}
-
-    assert "Release   before 1.0.0" in status_lines(old, Totals({}))

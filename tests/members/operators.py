@@ -7,11 +7,10 @@ import requests
 from click.testing import CliRunner
 
 from cli.__main__ import main
-from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment
+from tests.cli.deployed.fake_deployment import FakeDeployment
 from tests.members.cluster import TIMEOUT
 from tests.members.replica_process import replica_process
 from tests.ports import unused_port
-from tools.kube.pod_http import first_pod
 
 
 class Operator:
@@ -21,12 +20,7 @@ class Operator:
         self.url, self.port, self.kube = url, port, FakeDeployment()
         self.kube.execute = lambda _namespace, _pod, _container, words: cluster.etcdctl(*words[1:])
         self.kube.add_pod("etcd", local_port=0)
-        self.use_port(port)
-
-    def use_port(self, port):
-        self.kube.add_pod("counter", port, 8083)
-        container = {"name": "counter", "env": [{"name": "LOOPBACK_PORT", "value": "8083"}] if port else []}
-        self.kube.put(first_pod(self.kube, NAMESPACE, "counter") | {"spec": {"containers": [container]}})
+        self.kube.add_pod("counter", port)
 
     def run(self, *words, stdin=""):
         result = CliRunner().invoke(main, words, input=stdin, catch_exceptions=False)

@@ -138,13 +138,6 @@ def test_mistakes_change_nothing(operator):
         assert (code != 0, message in output, operator.totals()) == (True, True, {}), output
 
 
-def test_replica_without_the_route_is_too_old(operator):
-    for port in (0, int(operator.url.rpartition(":")[2])):  # the client port has no such route, either
-        operator.use_port(port)
-        code, output = operator.run("raise", "orders", "8")
-        assert (code, "too old to raise counters" in output) == (1, True)
-
-
 def test_route_refuses_pages_neighbors_and_bad_bodies(operator):
     url, send = f"http://127.0.0.1:{operator.port}/raise", partial(requests.request, json={"a": 8}, timeout=TIMEOUT)
 

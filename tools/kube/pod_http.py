@@ -17,10 +17,6 @@ ANSWER_TIMEOUT = 3.0
 BLOCK_SIZE = 1 << 20  # bytes of the body that are read and sent at once
 
 
-class NotFoundError(CommandError):
-    """A pod has responded with status 404."""
-
-
 def call_workload(
     kube: Kube,
     namespace: str,
@@ -81,8 +77,7 @@ def call_pod(
     finally:
         connection.close()
     if response.status >= 300:
-        error_type = NotFoundError if response.status == http.client.NOT_FOUND else CommandError
-        raise error_type(f"{workload}: {_error_reason(content)}")
+        raise CommandError(f"{workload}: {_error_reason(content)}")
     return content
 
 

@@ -35,14 +35,12 @@ class Placement:
         member_nodes: The node of each scheduled member.
         available_nodes: The nodes that accept a member's pod now.
         limits: The limits that the scheduler enforces.
-        prefers_other_zones: Whether the scheduler spreads the members over zones. False for earlier releases.
     """
 
     size: int
     member_nodes: Mapping[int, Node]
     available_nodes: Sequence[Node]
     limits: Limits
-    prefers_other_zones: bool
 
     def avoidable_crowding(self) -> Crowding | None:
         """Return a zone or node that holds a quorum, or None if there is none or no better placement is possible."""
@@ -79,7 +77,7 @@ def read(cluster: Cluster, namespace: str) -> Placement:
     """
     members = cluster.get(stateful_set(namespace))
     if members is None:
-        return Placement(0, {}, [], {}, prefers_other_zones=False)
+        return Placement(0, {}, [], {})
     # Use the live pod template, because the config may have changed since the last deployment.
     pod_spec = members["spec"]["template"]["spec"]
     nodes = {node["metadata"]["name"]: node for node in cluster.list("v1", "Node")}
@@ -97,7 +95,6 @@ def read(cluster: Cluster, namespace: str) -> Placement:
             for constraint in pod_spec.get("topologySpreadConstraints", [])
             if constraint["whenUnsatisfiable"] == "DoNotSchedule"
         },
-        prefers_other_zones="affinity" in pod_spec,
     )
 
 

@@ -11,7 +11,7 @@ from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
 
 from ha_counter.config import sizing
 from ha_counter.config.outputs import resolved
-from ha_counter.names import PORTS, Workload
+from ha_counter.names import LOOPBACK_PORT, PORTS, Workload
 from ha_counter.resources.endpoints import Endpoints
 from ha_counter.resources.pods import env_from_pod, http_probe, pod_template
 from ha_counter.resources.shared import SharedArgs, labels
@@ -20,10 +20,6 @@ from ha_counter.resources.workloads import AWAIT_ROLLOUT, SKIP_AWAIT, make_disru
 
 _LABELS = labels(Workload.COUNTER, "api")
 _PORTS = PORTS[Workload.COUNTER]
-
-# The port that the command `ha-counter` uses without a token. It listens only on loopback, so it is not declared as a
-# container port.
-_LOOPBACK_PORT = 8083
 
 
 class Counter(pulumi.ComponentResource):
@@ -108,7 +104,7 @@ def _pods(shared: SharedArgs, endpoints: Endpoints) -> core.PodTemplateSpecArgs:
             "KEY_RETENTION": str(shared.settings["key_retention"]),
             "REQUIRE_IDEMPOTENCY_KEY": "true" if shared.settings["require_idempotency_key"] else "false",
             "LOG_LEVEL": shared.settings["counter_log_level"],
-            "LOOPBACK_PORT": str(_LOOPBACK_PORT),
+            "LOOPBACK_PORT": str(LOOPBACK_PORT),
             **(access if clients else {}),
         },
         # Probes use a different port than clients. Otherwise an overloaded replica would fail its probes and be

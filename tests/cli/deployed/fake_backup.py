@@ -26,7 +26,7 @@ class FakeBackup:
     def overview(self, needed):
         log = {"complete_to": 120, "complete_at": "2030-01-01T00:00:01Z", "lag_seconds": 0.4, "problem": None}
         listed = [snapshot("snapshot-1", 10), snapshot("snapshot-2", 12)]
-        return {"snapshots": listed, "log": log, "passed_over": ["snapshot-9: its file is gone"]}
+        return {"snapshots": listed, "log": log, "passed_over": ["snapshot-9: its file is gone"], "offsite": None}
 
     def take_snapshot(self, reason):
         return snapshot(f"snapshot-of-{reason}", 12)

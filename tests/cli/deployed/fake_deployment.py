@@ -77,14 +77,15 @@ class FakeDeployment(InMemoryKube):
         answer = {"header": {"revision": 9}, "kvs": pairs, "count": len(listed), "more": page != listed}
         return json.dumps({field: value for field, value in answer.items() if value})  # etcdctl omits empty fields
 
-    def add_pod(self, workload, local_port, port=8080, *, number=1, state="running"):
-        """Add a pod whose container has this state. Connections to the pod's `port` go to `local_port`."""
+    def add_pod(self, workload, local_port, *, number=1, state="running"):
+        """Add a pod whose container has this state. The command's connections to the pod go to `local_port`."""
         name = f"{workload}-{number}"
         metadata = {"namespace": NAMESPACE, "name": name, "labels": labels(workload, "any")}
         containers = [{"name": "sidecar", "state": {"running": {}}}, {"name": workload, "state": {state: {}}}]
         status = {"conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": containers}
-        self.put({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {}, "status": status})
-        self.ports[NAMESPACE, name, port] = local_port
+        spec = {"containers": [{"name": workload, "env": [{"name": "LOOPBACK_PORT", "value": "8083"}]}]}
+        self.put({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": status})
+        self.ports |= {(NAMESPACE, name, port): local_port for port in (8080, 8083)}
 
 
 def serve_backup(backup):
@@ -107,6 +108,6 @@ HEALTHY = {
         {"name": "etcd-0", "votes": True, "leads": True, "revision": 9},
         {"name": "etcd-1", "votes": True, "leads": False, "revision": 9},
     ],
-    "backup": {"snapshot_age": 4.2, "log_lag": 0.91},
+    "backup": {"snapshot_age": 4.2, "log_lag": 0.91, "offsite": None},
     "release": "1.0.0",
 }

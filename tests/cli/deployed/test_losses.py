@@ -36,7 +36,6 @@ def deploy():
     [
         ({"credit-notes": 351}, 0, ["Current counters:", "  credit-notes  351"]),
         ({}, 0, ["There are no counters."]),
-        ({}, 42, ["Current counters:", "  (no name)  42"]),  # a release without named counters
         ({"": "x"}, None, ["Current counters:", "  (no name)  invalid"]),
         ({"credit-notes": 351}, None, ["Current counters:", "  credit-notes  351", NO_REPLICA]),
         ({}, None, [NO_REPLICA]),

@@ -3,14 +3,13 @@ from contextlib import ExitStack
 import pytest
 
 from cli.deployed import replicas
-from cli.deployed.replicas import count, may_hold_newest_count, wait_until_counting
+from cli.deployed.replicas import may_hold_newest_count, wait_until_counting
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
 from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment
 
 KNOWS_COUNT = {"count": 7, "remembers_count": True}
 REMEMBERS = {"count": None, "remembers_count": True}
 KNOWS_NOTHING = {"count": None, "remembers_count": False}
-OF_PREVIOUS_RELEASE = {"count": None}
 
 
 @pytest.mark.parametrize(
@@ -20,7 +19,6 @@ OF_PREVIOUS_RELEASE = {"count": None}
         ([KNOWS_NOTHING, KNOWS_NOTHING], False),
         ([KNOWS_NOTHING, REMEMBERS], True),
         ([REMEMBERS, KNOWS_COUNT], False),
-        ([OF_PREVIOUS_RELEASE], True),
         ([None], True),
     ],
 )
@@ -60,19 +58,3 @@ def test_running_replica_is_asked_during_an_outage(phase):
             kube.put({**kube.find("Pod", f"counter-{number}"), "status": {"phase": its_phase}})
 
         assert replicas.status(kube, NAMESPACE) == REMEMBERS
-
-
-def spec(**variables):
-    sidecar = {"name": "agent", "env": [{"name": "LOOPBACK_PORT", "value": "9"}]}
-    own = {"name": "counter", "env": [{"name": name, "value": value} for name, value in variables.items()]}
-    return {"containers": [sidecar, own]}
-
-
-@pytest.mark.parametrize(("variables", "port"), [({}, 8080), ({"LOOPBACK_PORT": "8083"}, 8083)])
-def test_count_is_read_where_no_token_is_needed(variables, port):
-    kube = FakeDeployment()
-    with FakeHttpServer({"GET /fetch": json_answer({"value": 7})}) as replica:
-        kube.add_pod("counter", replica.port, port)
-        kube.put({**kube.find("Pod", "counter-1"), "spec": spec(**variables)})
-
-        assert count(kube, NAMESPACE) == 7
