@@ -4,14 +4,19 @@ A number that is read too high leaves a gap. One that is read too low, or is ove
 that could mean two things is an error.
 """
 
-import codecs
 import csv
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
+import charset_normalizer
+
 from etcd import keys
 from ha_counter.errors import CommandError
+
+# Names are ASCII, so all other encodings differ from Latin-1 only in titles and headers. With more candidates, a list
+# whose names contain ~ can pass for Shift JIS, which has another character there.
+_ENCODINGS = ["utf_8", "utf_16", "utf_16_le", "latin_1"]
 
 # The comma comes last, because it may be part of a number in lines with another delimiter.
 _DELIMITERS = "\t|;,"
@@ -116,10 +121,10 @@ def parse_file(content: bytes) -> HighestNumbers:
 
 
 def _decode(content: bytes) -> str:
-    """Return a file's text. Names are ASCII, so all encodings except UTF-16 differ only in titles and headers."""
-    is_utf_16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) or content[1:2] == b"\0"
-    text = content.decode("utf-16" if is_utf_16 else "utf-8", errors="replace")
-    if "\0" in text:
+    """Return a file's text. Raises CommandError."""
+    # A table has so much punctuation that the default threshold for garbled text would reject it.
+    match = charset_normalizer.from_bytes(content, cp_isolation=_ENCODINGS, threshold=1).best()
+    if match is None or "\0" in (text := str(match)):
         raise CommandError("the file is not text in one encoding: save it as CSV, in UTF-8")
     # Concatenated files have several byte order marks. SQLite and psql can draw tables with box characters.
     return text.replace("\ufeff", "").replace("\u2502", "|")

@@ -66,6 +66,14 @@ def test_rare_encoding_is_read(mark, encoding):
     assert parse_file((mark + LISTS["empty columns"]).encode(encoding)).by_name == HIGHEST
 
 
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16", "utf-16-le", "cp1252"])
+def test_list_of_escaped_names_is_read(encoding):
+    highest = {f"INV~2f~{year}": 7 for year in range(2000, 2030)}
+    text = "Reihe;Größte\n" + "".join(f"{name};7\n" for name in highest)
+
+    assert parse_file(text.encode(encoding)).by_name == highest
+
+
 @pytest.mark.parametrize("encodings", [("utf-8", "utf-16"), ("utf-16", "utf-8")])
 def test_lists_in_two_encodings_are_refused(encodings):
     with pytest.raises(CommandError):
@@ -112,7 +120,7 @@ def test_empty_quotes_mean_the_unnamed_counter(text):
         ('orders,"44', "line 1, .*a quote is not closed"),
         ("orders,8series,max\ncredit,3", "line 1, .*3 columns"),
         ("series,max\n", "no line has"),
-        ("PK\3\4\24\0", "save it as CSV"),
+        ("PK\3\4\24\0\0\0", "save it as CSV"),
     ],
 )
 def test_unclear_file_is_refused(text, message):
