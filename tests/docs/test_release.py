@@ -24,3 +24,10 @@ def test_release_is_the_same_everywhere(file, pattern):
 
     assert match is not None
     assert match[1] == RELEASE
+
+
+def test_earlier_releases_name_their_commits():
+    """The upgrade tests take their releases from these lines."""
+    changelog = (ROOT / "CHANGELOG.md").read_text()
+
+    assert set(re.findall(r"(?m)^## (\d\S+) .*\n\n(?!Commit `\w+`)", changelog)) <= {RELEASE}

@@ -1,9 +1,12 @@
 """Upgrades from earlier releases, rollbacks to them, and an upgrade to a broken release, all while clients count."""
 
+import re
 import subprocess
+from itertools import dropwhile
 
 import pytest
 
+from service import versions
 from tests.e2e.commands import (
     CHECKOUT,
     PREVIOUS_RELEASE,
@@ -17,6 +20,8 @@ from tests.e2e.commands import (
 from tests.e2e.conftest import CLUSTER
 from tools.waiting import wait_for
 
+BEFORE_RELEASES = [("0", "a718714"), ("0", "2e9a727")]
+
 
 def strategy(system):
     return system.kubectl("get", "statefulset/etcd", "--output=jsonpath={.spec.updateStrategy.type}")
@@ -26,32 +31,28 @@ def images(system):
     return {pod["spec"]["containers"][0]["image"] for pod in system.ready_pods("etcd")}
 
 
-@pytest.mark.parametrize(
-    ("commit", "its_strategy"),
-    [
-        (PREVIOUS_RELEASE, "OnDelete"),
-        pytest.param("7b286625", "OnDelete", marks=pytest.mark.long),  # 1.9.0
-        pytest.param("4e749d9d", "OnDelete", marks=pytest.mark.long),  # 1.7.1
-        pytest.param("f969befe", "OnDelete", marks=pytest.mark.long),  # 1.7.0
-        pytest.param("3a01e8cb", "OnDelete", marks=pytest.mark.long),  # 1.6.0
-        pytest.param("41f82618", "OnDelete", marks=pytest.mark.long),  # 1.5.0
-        pytest.param("02eed6ca", "OnDelete", marks=pytest.mark.long),  # 1.4.0
-        pytest.param("2a983578", "OnDelete", marks=pytest.mark.long),  # 1.3.0
-        pytest.param("ad37783c", "OnDelete", marks=pytest.mark.long),  # 1.2.0
-        pytest.param("ba430230", "OnDelete", marks=pytest.mark.long),  # 1.1.0
-        pytest.param("2ff73141", "RollingUpdate", marks=pytest.mark.long),  # 1.0.0
-        pytest.param("a718714", "RollingUpdate", marks=pytest.mark.long),
-        pytest.param("2e9a727", "RollingUpdate", marks=pytest.mark.long),
-    ],
-)
-def test_rollback_and_upgrade_keep_counting(system, tmp_path, commit, its_strategy):
+def earlier_releases():
+    """Return the previous release, all releases below it in the changelog, and two commits from before the first."""
+    releases = re.findall(r"(?m)^## (\d\S+) .*\n\nCommit `(\w+)`", (CHECKOUT / "CHANGELOG.md").read_text())
+    previous, *others = dropwhile(lambda each: each[1] != PREVIOUS_RELEASE, releases)
+    return [previous, *(pytest.param(*each, marks=pytest.mark.long) for each in [*others, *BEFORE_RELEASES])]
+
+
+@pytest.mark.parametrize(("release", "commit"), earlier_releases())
+def test_rollback_and_upgrade_keep_counting(system, tmp_path, release, commit):
+    version = versions.parse(release)
+    its_strategy = "OnDelete" if version >= (1, 1) else "RollingUpdate"
     for checkout, expected in ((checkout_of(commit, tmp_path), its_strategy), (CHECKOUT, "OnDelete")):
         members = uids(system.pods("etcd"))
         with counting(system, f"{'from' if checkout == CHECKOUT else 'back to'} {commit}"):
             make("up", CLUSTER, checkout)
         assert strategy(system) == expected
         assert members.isdisjoint(uids(system.pods("etcd")))
-        assert listed_total(system) == system.fetch_total()
+        if checkout == CHECKOUT or version >= (1, 8):
+            assert listed_total(system) == system.fetch_total()
+        else:
+            with pytest.raises(AssertionError, match=r"runs a release before 1\.8\.0"):
+                listed_total(system)
 
 
 @pytest.mark.long
