@@ -33,7 +33,7 @@ class Destination:
         # The inspection's result is not secret, even if it was obtained with a secret kubeconfig.
         self._inspection = pulumi.Output.unsecret(pulumi.Output.from_input(resolved(settings, inspect_cluster)))
         self.lost_count = LostCountGuard(settings, *first_values(settings, self._inspection, parent), parent)
-        verified = self.lost_count.first_values
+        verified = self.lost_count.checked_values
         self._member_volume_size = grow_volumes(settings, verified, parent)
 
         # The providers get their kubeconfig context only after the checks that no fixed setting has changed, that the

@@ -28,7 +28,7 @@ class LostCountGuard:
     """Stops a deployment whose count is gone, and warns if it has continued from a backup.
 
     Attributes:
-        first_values: The stack's first settings, as an Output that raises pulumi.RunError if the count is gone.
+        checked_values: The stack's first settings, as an Output that raises pulumi.RunError if the count is gone.
     """
 
     def __init__(
@@ -43,21 +43,21 @@ class LostCountGuard:
         self._remains: pulumi.Output[Remains] = pulumi.Output.unsecret(
             first_values.apply(lambda _: resolved(settings, _find_remains))
         )
-        self._has_lost_members: pulumi.Output[bool] = pulumi.Output.all(self._remains, is_first_run).apply(
-            lambda both: _has_lost_members(*both)
+        self._is_count_missing: pulumi.Output[bool] = pulumi.Output.all(self._remains, is_first_run).apply(
+            lambda both: _is_count_missing(*both)
         )
-        checked = pulumi.Output.all(self._remains, self._has_lost_members).apply(lambda both: _check(*both))
-        self.first_values: pulumi.Output[Mapping[str, str]] = checked.apply(lambda _: first_values)
+        checked = pulumi.Output.all(self._remains, self._is_count_missing).apply(lambda both: _check(*both))
+        self.checked_values: pulumi.Output[Mapping[str, str]] = checked.apply(lambda _: first_values)
 
     def mark_as_deployed(self, members: pulumi.Resource) -> pulumi.Stash:
         """Declare the Stash. The replicas must depend on it."""
         opts = unprotected(pulumi.ResourceOptions(parent=self._parent, depends_on=[members]))
         # The Stash is forgotten together with `fixed-settings`, even if a refresh has dropped the members.
-        return pulumi.Stash(_STASH_NAME, input=self.first_values.apply(lambda _: True), opts=opts)
+        return pulumi.Stash(_STASH_NAME, input=self.checked_values.apply(lambda _: True), opts=opts)
 
     def warn_about_lost_increments(self, deployed: pulumi.Output[None]) -> None:
         """Once `deployed` resolves, warn if this run has continued the count without members' volumes or replicas."""
-        pulumi.Output.all(self._remains, self._has_lost_members, deployed).apply(
+        pulumi.Output.all(self._remains, self._is_count_missing, deployed).apply(
             lambda each: resolved(self._settings, partial(_warn_about_lost_increments, each[0], each[1]))
         )
 
@@ -69,13 +69,13 @@ def _find_remains(settings: Settings) -> Remains:
         return Remains.COUNT
 
 
-async def _has_lost_members(remains: Remains, is_first_run: bool) -> bool:
-    """Return whether the stack has deployed a count, whose members' volumes and replicas are gone."""
+async def _is_count_missing(remains: Remains, is_first_run: bool) -> bool:
+    """Return whether the stack has deployed a count, but neither the members' volumes nor replicas remain."""
     return remains is not Remains.COUNT and not is_first_run and await may_have_stash(_STASH_NAME)
 
 
-def _check(remains: Remains, has_lost_members: bool) -> None:
-    if has_lost_members and remains is Remains.NOTHING:
+def _check(remains: Remains, is_count_missing: bool) -> None:
+    if is_count_missing and remains is Remains.NOTHING:
         raise pulumi.RunError(
             "The count is gone, so nothing was changed. This stack has deployed a count, but the cluster has neither "
             "its volumes nor its replicas, and there is no bucket. Every counter would begin at 1 again.\n"
@@ -86,7 +86,7 @@ def _check(remains: Remains, has_lost_members: bool) -> None:
         )
 
 
-def _warn_about_lost_increments(remains: Remains, has_lost_members: bool, settings: Settings) -> None:
+def _warn_about_lost_increments(remains: Remains, is_count_missing: bool, settings: Settings) -> None:
     if remains is not Remains.BACKUP or pulumi.runtime.is_dry_run() or settings["offsite_read_only"]:
         return
     with suppress(CommandError):
@@ -97,7 +97,7 @@ def _warn_about_lost_increments(remains: Remains, has_lost_members: bool, settin
                 "The count continues from the bucket or from snapshots, which may lack the last increments, so clients "
                 f"may get duplicates. {_RAISE_ADVICE}"
             )
-        elif record and has_lost_members:
+        elif record and is_count_missing:
             pulumi.log.warn(
                 f"The count is gone, and no backup had it, so every counter begins at 1 again. {_RAISE_ADVICE}"
             )
