@@ -24,6 +24,8 @@ _OPTIONS = {
     # wait for the loop, which is a deadlock in the loop's own thread.
     "outbuf_overflow": sys.maxsize,
     "outbuf_high_watermark": sys.maxsize,
+    # Our loop has no limit on file descriptors. waitress would assume `select`, and drop connections from 1024 on.
+    "asyncore_use_poll": True,
     "clear_untrusted_proxy_headers": False,  # the app reads no X-Forwarded headers
     "log_socket_errors": False,  # a client that has become unreachable is no error of the replica
 }

@@ -7,6 +7,7 @@ import tempfile
 import threading
 import time
 import tracemalloc
+from contextlib import ExitStack
 from unittest.mock import Mock, patch
 
 import pytest
@@ -127,6 +128,13 @@ def test_kernel_does_not_visit_idle_connections(stepped, connect):
         connect()
         stepped.serve_once(TIMEOUT)
     assert cost_of_rounds() < 5 * alone
+
+
+def test_file_descriptor_above_the_limit_of_select_is_served(running):
+    with ExitStack() as stack:
+        for _ in range(1024):
+            stack.enter_context(socket.socket())
+        assert running.request("/quick").status_and_body() == (200, b"quick")
 
 
 def test_pipelined_request_does_not_spin_the_loop(running):
