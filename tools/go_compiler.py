@@ -8,21 +8,21 @@ from collections.abc import Callable
 from pathlib import Path
 
 from ha_counter.errors import CommandError
-from tools import conda_forge, files, locks
+from tools import files, locks
 from tools.commands import find_installed, run
 from tools.downloads import download
 from tools.folders import cache_root
 
-MIN_VERSION = (1, 26)
+MIN_VERSION = (1, 27)
 
-# Our conda-forge pins cover only Linux on x86-64. On other platforms, `make run` uses the official Go release, from the
-# URL that Go itself downloads toolchains from (https://go.dev/doc/toolchain#download).
-RELEASE = "https://proxy.golang.org/golang.org/toolchain/@v/v0.0.1-go1.26.8.{platform}.zip"
+# The official release, from the URL that Go itself downloads toolchains from (https://go.dev/doc/toolchain#download).
+RELEASE = "https://proxy.golang.org/golang.org/toolchain/@v/v0.0.1-go1.27.5.{platform}.zip"
 # Maps Python's OS and CPU architecture names to Go's platform name and the release's SHA-256.
 RELEASES = {
-    "Darwin arm64": ("darwin-arm64", "0aad5fb52b88498885290178adc0bcfe429bc63012621af9f83282eb640bd9c7"),
-    "Darwin x86_64": ("darwin-amd64", "fe99a2009e5bb51e06d7784f1a486478673512041c2671157bd382806e2aedcf"),
-    "Linux aarch64": ("linux-arm64", "02b36b6787b3ac767668f630e2998df45a3b1f9ffee08d1bf3ef6487cd658d99"),
+    "Darwin arm64": ("darwin-arm64", "1d2284c0d7ad8581c9013f112bbcf7d5d920bb1eaaf81c504acc11f0b9d536a0"),
+    "Darwin x86_64": ("darwin-amd64", "a81f9857a8c0b7894dea9881dadd966e6e30289f90d607138d4e6fe35d92eb8b"),
+    "Linux aarch64": ("linux-arm64", "925e6c32e83fc4081e5728484cfb43feefb530e39d38ee355a9753dba7d0993e"),
+    "Linux x86_64": ("linux-amd64", "4759eb3a2fe575e774414e1d470f4ba6306dabcd41721064d788ef09836a1476"),
 }
 
 # The Go environment variables that builds inherit. They mostly set where modules come from and where Go stores files.
@@ -33,9 +33,7 @@ _KEPT_VARIABLES = re.compile(
 
 def find(progress: Callable[[str], None]) -> Path:
     """Return the path of `go`. Raises CommandError if it has to be downloaded, and that fails."""
-    if installed := find_installed("go", "version", MIN_VERSION):
-        return installed
-    return (conda_forge.install(["go"], progress) if conda_forge.runs_here() else _install_release(progress)) / "go"
+    return find_installed("go", "version", MIN_VERSION) or _install_release(progress) / "go"
 
 
 def environment(go: Path) -> dict[str, str]:

@@ -6,12 +6,12 @@ import sys
 import pytest
 
 from controller.facts import PREVIOUS_ETCD
+from local import conda_forge
 from local.cluster.images import dockerfile_image
+from local.conda_forge import Pin
 from maintenance.patches import conda_packages, upgraded_go_mod, zstd
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.members.healing.scenarios import PREVIOUS_ETCD_MODULE
-from tools import conda_forge
-from tools.conda_forge import Pin
 
 GO_MOD = """\
 require (
@@ -88,7 +88,7 @@ def test_upgrade_pins_only_newer_patches():
 
 
 def test_go_error_is_reported(install):
-    install("go", '[ "$1" = version ] && echo go1.26', accepts=["version", "env GOHOSTOS GOHOSTARCH"])
+    install("go", '[ "$1" = version ] && echo go1.27', accepts=["version", "env GOHOSTOS GOHOSTARCH"])
     command = [sys.executable, "-m", "maintenance.patches", "outdated", "go"]
 
     assert subprocess.run(command, stderr=subprocess.PIPE, text=True).stderr.startswith("error: `")

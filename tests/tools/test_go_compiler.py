@@ -8,15 +8,16 @@ import zipfile
 import pytest
 
 from ha_counter.errors import CommandError
+from service import versions
 from tests.app.fake_http_server import Answer, FakeHttpServer
-from tools import conda_forge, go_compiler
+from tools import go_compiler
 from tools.commands import run
 
 
 @pytest.fixture
 def machine(install, monkeypatch):
     """Return a function that fakes this machine's OS and CPU architecture. The Go on PATH is too old."""
-    install("go", "echo go1.25", accepts=["version"])
+    install("go", "echo go1.26", accepts=["version"])
 
     def machine(system, processor):
         monkeypatch.setattr(platform, "system", lambda: system)
@@ -26,24 +27,14 @@ def machine(install, monkeypatch):
 
 
 def test_pinned_go_is_new_enough():
-    pinned = conda_forge.pins()["go"].version
-    assert tuple(map(int, pinned.split("."))) >= go_compiler.MIN_VERSION
-    assert f"go{pinned.rpartition('.')[0]}." in go_compiler.RELEASE
-
-
-def test_linux_gets_go_from_conda_forge(machine):
-    machine("Linux", "x86_64")
-    downloaded = conda_forge.programs_folder(["go"])
-    downloaded.mkdir(parents=True)
-
-    assert go_compiler.find(print) == downloaded / "go"
+    assert f"go{versions.format_version(go_compiler.MIN_VERSION)}." in go_compiler.RELEASE
 
 
 def test_mac_downloads_the_release_once(machine, monkeypatch):
     machine("Darwin", "arm64")
     release = io.BytesIO()
     with zipfile.ZipFile(release, "w") as archive:
-        root = "golang.org/toolchain@v0.0.1-go1.26.8.darwin-arm64"
+        root = "golang.org/toolchain@v0.0.1-go1.27.5.darwin-arm64"
         archive.writestr(f"{root}/bin/go", '#!/bin/sh\nexec "${0%/*}"/../pkg/tool/darwin_arm64/compile\n')
         archive.writestr(f"{root}/pkg/tool/darwin_arm64/compile", '#!/bin/sh\ncat "${0%/*}"/../../../src/go.mod\n')
         archive.writestr(f"{root}/src/_go.mod", "module std")

@@ -41,7 +41,7 @@ def go(install):
         "go",
         """
         case $1 in
-        version) echo go1.26 ;;
+        version) echo go1.27 ;;
         env) echo linux amd64 ;;
         build) for word; do case $word in -o=*) touch "${word#-o=}pause" ;; esac; done; eval "$THEN" ;;
         esac
