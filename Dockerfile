@@ -4,8 +4,8 @@
 # possible.
 
 # The base images are defined only here. The local cluster reads this file and builds substitutes with the same names.
-# Python's minor version matches the Debian release. etcd's minor version matches tools/etcd/go.mod (`make upgrade`).
-ARG PYTHON_IMAGE=python:3.13-slim-trixie
+# Python's minor version matches dev/local/conda_forge.json. etcd's version matches tools/etcd/go.mod (`make upgrade`).
+ARG PYTHON_IMAGE=python:3.15-slim-trixie
 ARG ETCD_IMAGE=gcr.io/etcd-development/etcd:v3.7.5
 
 # The release version, as in pyproject.toml. Each image uses it in its last step, so that a version bump rebuilds no
@@ -25,7 +25,7 @@ RUN pip install --no-cache-dir --target /packages -r requirements.txt
 FROM ${PYTHON_IMAGE} AS python
 ENV PYTHONUNBUFFERED=1
 RUN rm -r $(python -c 'import pip; print(*pip.__path__)')* \
-    && rm -rf /usr/local/lib/python3*/ensurepip /usr/local/bin/pip* /usr/bin/pip*
+    && rm -rf /usr/local/lib/python3*/ensurepip /usr/local/bin/pip*
 WORKDIR /app
 
 

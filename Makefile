@@ -135,7 +135,7 @@ outdated-go outdated-images upgrade-go upgrade-images: .venv/installed
 
 # uv is ten times as fast as pip.
 UV = $(PYTHON) -m maintenance.uv
-COMPILE = $(UV) pip compile --quiet --python=$(PYTHON) --python-version=3.11
+COMPILE = $(UV) pip compile --quiet --python=$(PYTHON) --python-version=3.15
 LOCKED = app app/backup app/controller infra
 
 requirements: .venv/installed ## pin the packages that pyproject.toml names, with hashes
@@ -163,7 +163,7 @@ AGREED := $(if $(filter 1 yes,$(YES)),--yes)
 $(if $(shell $(PYTHON) -I dev/maintenance/venv_check.py 2>/dev/null | grep -x outdated),$(eval .PHONY: .venv/bin/python))
 
 .venv/bin/python:
-	@python3 -c 'import sys; sys.version_info >= (3, 11) or sys.exit("Python 3.11 or later is needed; python3 is " + sys.version)'
+	@python3 -c 'import sys; sys.version_info >= (3, 15) or sys.exit("Python 3.15 or later is needed; python3 is " + sys.version)'
 	@# Like `python3 -m venv --clear .venv`, but Ctrl-C exits without a traceback.
 	@python3 -c 'from signal import *; import venv; signal(SIGINT, SIG_DFL); venv.main(["--clear", ".venv"])'
 

@@ -4,7 +4,7 @@ import sys
 from collections.abc import Callable
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
+from typing import TYPE_CHECKING, Any, BinaryIO
 
 import click
 
@@ -15,7 +15,6 @@ from tools.errors import exit_code
 if TYPE_CHECKING:
     from cli.deployment import Deployment
 
-_Command = TypeVar("_Command", bound=Callable[..., Any])
 
 _yes = click.option("--yes", "-y", is_flag=True, help="Skip the confirmation prompt.")
 _output = click.option(
@@ -50,7 +49,7 @@ def _store_flag(context: click.Context, option: click.Parameter, value: str | No
         context.meta[str(option.name)] = value
 
 
-def _kubectl_flags(command: _Command) -> _Command:
+def _kubectl_flags[Command: Callable[..., Any]](command: Command) -> Command:
     """Add kubectl's flags. They are accepted before and after the subcommand. If a flag is in both, the last wins."""
     for names, metavar, help_text in (
         (
@@ -135,7 +134,7 @@ def main() -> None:
 @main.command(epilog="Example: ha-counter status --output json")
 @_output
 @_with_deployment()
-def status(deployment: "Deployment", output_format: str) -> int:
+def status(deployment: Deployment, output_format: str) -> int:
     """Show the count, any problems, and each component's state. Exits with 1 if there is a problem."""
     from cli.status import print_status
 
@@ -146,7 +145,7 @@ def status(deployment: "Deployment", output_format: str) -> int:
 @click.argument("prefix", default="")
 @_output
 @_with_deployment()
-def counters(deployment: "Deployment", prefix: str, output_format: str) -> None:
+def counters(deployment: Deployment, prefix: str, output_format: str) -> None:
     """List the counters' names and totals. With PREFIX, list only the counters whose names begin with PREFIX."""
     from cli.counters import print_counters
 
@@ -158,7 +157,7 @@ def counters(deployment: "Deployment", prefix: str, output_format: str) -> None:
 @click.option("--prefix", "is_prefix", is_flag=True, help="Delete all counters whose names begin with NAME.")
 @_yes
 @_with_deployment(changes=True)
-def delete(deployment: "Deployment", name: str, is_prefix: bool, yes: bool) -> None:
+def delete(deployment: Deployment, name: str, is_prefix: bool, yes: bool) -> None:
     """Delete a counter. Shows the counter's total, and asks for confirmation first."""
     from cli.counters import delete, delete_with_prefix
 
@@ -181,7 +180,7 @@ def delete(deployment: "Deployment", name: str, is_prefix: bool, yes: bool) -> N
 @_yes
 @_with_deployment(changes=True)
 def raise_(
-    deployment: "Deployment", name: str | None, number: str | None, file: str | None, is_dry_run: bool, yes: bool
+    deployment: Deployment, name: str | None, number: str | None, file: str | None, is_dry_run: bool, yes: bool
 ) -> None:
     """Raise counters to the highest numbers that you have stored. Shows the changes, and asks for confirmation.
 
@@ -207,7 +206,7 @@ def raise_(
 
 @main.command(epilog="Example: ha-counter snapshot --namespace orders")
 @_with_deployment(changes=True)
-def snapshot(deployment: "Deployment") -> None:
+def snapshot(deployment: Deployment) -> None:
     """Take a snapshot of the data now."""
     from cli.snapshots import take
 
@@ -217,7 +216,7 @@ def snapshot(deployment: "Deployment") -> None:
 @main.command(epilog="Example: ha-counter snapshots --output json")
 @_output
 @_with_deployment()
-def snapshots(deployment: "Deployment", output_format: str) -> None:
+def snapshots(deployment: Deployment, output_format: str) -> None:
     """List the snapshots that you can restore."""
     from cli.snapshots import print_list
 
@@ -229,7 +228,7 @@ def snapshots(deployment: "Deployment", output_format: str) -> None:
 @click.option("--snapshot", metavar="NAME", default="latest", show_default=True, help="The snapshot to export.")
 @click.option("--yes", "-y", is_flag=True, help="Overwrite the file if it exists.")
 @_with_deployment()
-def export(deployment: "Deployment", file: str, snapshot: str, yes: bool) -> None:
+def export(deployment: Deployment, file: str, snapshot: str, yes: bool) -> None:
     """Export the data to a file.
 
     You can restore the file to this deployment or to another one. If FILE is -, write to standard output.
@@ -252,7 +251,7 @@ def export(deployment: "Deployment", file: str, snapshot: str, yes: bool) -> Non
 @_yes
 @_with_deployment(changes=True)
 def restore(
-    deployment: "Deployment", snapshot: str, file: BinaryIO | None, empty: bool, count: str | None, yes: bool
+    deployment: Deployment, snapshot: str, file: BinaryIO | None, empty: bool, count: str | None, yes: bool
 ) -> None:
     """Restore the data from a snapshot or a file. Shows how the counters will change, and asks for confirmation.
 
@@ -268,7 +267,7 @@ def restore(
 @_member
 @_yes
 @_with_deployment(changes=True)
-def replace_member(deployment: "Deployment", member: int, yes: bool) -> None:
+def replace_member(deployment: Deployment, member: int, yes: bool) -> None:
     """Replace an etcd member that is permanently lost, or needs another volume.
 
     N is the member's number, such as 1 for the pod etcd-1. Asks for confirmation first.
@@ -282,7 +281,7 @@ def replace_member(deployment: "Deployment", member: int, yes: bool) -> None:
 @_member
 @_yes
 @_with_deployment(changes=True)
-def move_member(deployment: "Deployment", member: int, yes: bool) -> None:
+def move_member(deployment: Deployment, member: int, yes: bool) -> None:
     """Move an etcd member to the best zone and node.
 
     N is the member's number, such as 1 for the pod etcd-1. Asks for confirmation first.

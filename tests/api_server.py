@@ -10,7 +10,7 @@ from typing import Any
 import yaml
 
 from tests.app.fake_http_server import FakeHttpServer
-from tests.app.identities import Flaw, Identities, strict_x509
+from tests.app.identities import Flaw, Identities
 
 
 def write_kubeconfig(folder: Path, address: str, **cluster_fields: str) -> Path:
@@ -35,5 +35,5 @@ def eks_server(folder: Path) -> Iterator[tuple[FakeHttpServer, Path]]:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(identity.certificate, identity.key)
     of_server: Any = SimpleNamespace(server_context=context)
-    with strict_x509(), FakeHttpServer(identity=of_server) as server:
+    with FakeHttpServer(identity=of_server) as server:
         yield server, identity.authorities

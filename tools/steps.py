@@ -30,7 +30,7 @@ class Steps:
         }
 
     @contextmanager
-    def shown(self) -> Iterator["Steps"]:
+    def shown(self) -> Iterator[Steps]:
         """Show the steps while the block runs."""
         if self._console.is_terminal:
             with self._progress:

@@ -6,7 +6,8 @@ which would skip the rest of a command, and replace its error and its exit code.
 
 import io
 import sys
-from typing import Any, TextIO
+from collections.abc import Buffer
+from typing import TextIO
 
 _STDOUT = 1
 
@@ -14,12 +15,12 @@ _descriptors_without_reader: set[int] = set()
 
 
 class _DiscardingFile(io.FileIO):
-    def write(self, data: Any) -> int:  # noqa: ANN401 - Python 3.11 has no type for buffers
+    def write(self, data: Buffer) -> int:
         try:
             return super().write(data)
         except BrokenPipeError:
             _descriptors_without_reader.add(self.fileno())
-            return len(data)
+            return memoryview(data).nbytes
 
 
 def ignore_broken_pipes() -> None:

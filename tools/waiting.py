@@ -2,7 +2,6 @@
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from ha_counter.errors import CommandError
 
@@ -11,10 +10,8 @@ TIMEOUT = 300.0
 
 INTERVAL = 0.2
 
-_Value = TypeVar("_Value")
 
-
-def wait_for(description: str, poll: Callable[[], _Value | None], timeout: float = TIMEOUT) -> _Value:
+def wait_for[Value](description: str, poll: Callable[[], Value | None], timeout: float = TIMEOUT) -> Value:
     """Call `poll` repeatedly until it returns a truthy value, and return that value.
 
     A CommandError from `poll` is retried too, because calls such as `kubectl exec` may fail on a busy machine. After

@@ -34,5 +34,5 @@ def observe(url: str, identity: Identity | None, record: Record) -> BackupFacts 
             flags = {name: offsite.get(name, False) for name in ("has_other_history", "is_readable", "is_awaited")}
             bucket = BucketFacts(offsite["last_epoch"], offsite["may_have_count"], offsite["problem"] or "", **flags)
         return BackupFacts(snapshots, overview["newest"], journal_end, is_empty, bucket)
-    except (web.WebError, ValueError, KeyError, TypeError):
+    except web.WebError, ValueError, KeyError, TypeError:
         return None

@@ -60,7 +60,7 @@ class KubernetesApi:
         configuration.retries = 0
         configuration.proxy = None  # a proxy set in the environment is not meant for the Kubernetes API
         api = client.ApiClient(configuration)
-        # Python 3.13 and later reject a CA certificate without a key identifier, such as the one that Amazon EKS uses:
+        # By default, Python rejects a CA certificate without a key identifier, such as the one that Amazon EKS uses:
         # https://github.com/kubernetes-client/python/issues/2394
         ssl_context = ssl.create_default_context(cafile=configuration.ssl_ca_cert)
         ssl_context.verify_flags &= ~ssl.VERIFY_X509_STRICT

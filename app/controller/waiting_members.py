@@ -3,7 +3,6 @@
 import threading
 from collections.abc import Mapping
 from concurrent.futures import Future
-from typing import Generic, TypeVar
 
 from member.messages import CONTROLLER_TIMEOUT, Order, Report, Wait
 
@@ -11,21 +10,18 @@ from member.messages import CONTROLLER_TIMEOUT, Order, Report, Wait
 # less than CONTROLLER_TIMEOUT, after which the member would act as if there were no controller.
 _MAX_WAIT = CONTROLLER_TIMEOUT / 2
 
-_Request = TypeVar("_Request")
-_Answer = TypeVar("_Answer")
 
-
-class _PendingRequests(Generic[_Request, _Answer]):
+class _PendingRequests[Request, Answer]:
     """The members' pending requests of one kind, at most one per member. Thread-safe."""
 
     def __init__(self, changed: threading.Condition) -> None:
         """`changed` is notified whenever a request arrives."""
         self._changed = changed
-        self._pending: dict[int, tuple[_Request, Future[_Answer | None]]] = {}
+        self._pending: dict[int, tuple[Request, Future[Answer | None]]] = {}
 
-    def ask(self, member: int, request: _Request) -> _Answer | None:
+    def ask(self, member: int, request: Request) -> Answer | None:
         """Wait for the answer. Returns None on timeout, or if the member has sent a newer request."""
-        waiting = request, Future[_Answer | None]()
+        waiting = request, Future[Answer | None]()
         with self._changed:
             if previous := self._pending.get(member):
                 previous[1].set_result(None)
@@ -39,12 +35,12 @@ class _PendingRequests(Generic[_Request, _Answer]):
                     del self._pending[member]
             return None
 
-    def pending(self) -> dict[int, _Request]:
+    def pending(self) -> dict[int, Request]:
         """Return the unanswered requests, by member."""
         with self._changed:
             return {member: request for member, (request, _) in self._pending.items()}
 
-    def answer(self, requests: Mapping[int, _Request], answers: Mapping[int, _Answer]) -> None:
+    def answer(self, requests: Mapping[int, Request], answers: Mapping[int, Answer]) -> None:
         """Answer these requests. A request is skipped if its member has sent a different request since."""
         with self._changed:
             for member, request in requests.items():

@@ -4,24 +4,22 @@ import threading
 import time
 from collections.abc import Callable, Collection, Hashable
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from etcd.errors import EtcdUnavailableError
-
-_Answer = TypeVar("_Answer")
 
 # Seconds to wait before retrying a read that etcd did not answer. The retry goes to another etcd member.
 RETRY_INTERVAL = 0.1
 
 
-class CoalescedRead(Generic[_Answer]):
+class CoalescedRead[Answer]:
     """Combines the reads of many callers. Safe for use by many threads.
 
     Each read serves the queries of all callers that were waiting when it started. So etcd gets only one read at a time,
     and a caller never gets data from before its call, unless `max_age` allows cached data.
     """
 
-    def __init__(self, read: Callable[[Collection[Any]], _Answer], timeout: float = 0.0, max_age: float = 0.0) -> None:
+    def __init__(self, read: Callable[[Collection[Any]], Answer], timeout: float = 0.0, max_age: float = 0.0) -> None:
         """Wrap `read`. Its exceptions propagate to the callers, but EtcdUnavailableError is retried first.
 
         Args:
@@ -36,11 +34,11 @@ class CoalescedRead(Generic[_Answer]):
         self._closing = threading.Event()
         self._executor = ThreadPoolExecutor(1, "read")
         # The cached answer and its expiry time. They are in one tuple so that they can be read without the lock.
-        self._latest_answer: tuple[Future[_Answer], float] = Future(), 0.0
-        self._next_answer: Future[_Answer] | None = None
+        self._latest_answer: tuple[Future[Answer], float] = Future(), 0.0
+        self._next_answer: Future[Answer] | None = None
         self._queries: set[Hashable] = set()
 
-    def submit(self, *queries: Hashable) -> Future[_Answer]:
+    def submit(self, *queries: Hashable) -> Future[Answer]:
         """Return a future for the answer of the next read, or for the cached answer if `max_age` allows it."""
         now = time.monotonic()
         latest_answer, reusable_until = self._latest_answer
@@ -57,7 +55,7 @@ class CoalescedRead(Generic[_Answer]):
         self._closing.set()
         self._executor.shutdown()
 
-    def _read_for_callers(self, deadline: float) -> _Answer:
+    def _read_for_callers(self, deadline: float) -> Answer:
         began = time.monotonic()
         with self._lock:
             answer, self._next_answer = self._next_answer, None

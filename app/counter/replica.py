@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable, Collection
 from concurrent.futures import Future
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from counter.coalesced_read import CoalescedRead
 from counter.metrics import Metrics
@@ -52,8 +52,6 @@ _RETRY_INTERVAL = 0.1
 
 # Seconds that a stopping replica has to finish the increments in progress.
 _STOP_TIMEOUT = 10.0
-
-_Answer = TypeVar("_Answer")
 
 
 class Replica:
@@ -245,7 +243,7 @@ class Replica:
             return None
         return self._peer_client.commit(address, batch)
 
-    def _read(self, read: Callable[[EpochState, str, Any], _Answer], queries: Collection[object]) -> _Answer:
+    def _read[Answer](self, read: Callable[[EpochState, str, Any], Answer], queries: Collection[object]) -> Answer:
         try:
             if (receipt := self._counting_loop.receipt) is not None:
                 return read(self.epoch_state, receipt.key, queries)
@@ -292,7 +290,7 @@ class Replica:
         try:
             function(*arguments)
             return True
-        except (EtcdUnavailableError, ReceiptLostError):
+        except EtcdUnavailableError, ReceiptLostError:
             return False  # the etcd client logs outages, and the counting thread replaces a lost receipt
         except EtcdError as error:
             _log.warning("can't %s: %s", description, error)

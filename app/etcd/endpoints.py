@@ -2,14 +2,11 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import TypeVar
 from urllib.parse import urlsplit
 
 from service import program
 from service.environment import SettingsError, parse_environment, variable
 from service.tls import Identity
-
-_Settings = TypeVar("_Settings", bound="EtcdSettings")
 
 
 @dataclass(frozen=True)
@@ -53,7 +50,7 @@ class EtcdSettings(program.ServerSettings):
     )
 
 
-def read_settings(settings: type[_Settings], environment: Mapping[str, str]) -> _Settings:
+def read_settings[Settings: EtcdSettings](settings: type[Settings], environment: Mapping[str, str]) -> Settings:
     """Parse a program's settings, and attach its TLS identity to each endpoint.
 
     Raises SettingsError if a variable is invalid, or if the endpoints' URL scheme does not match TLS_DIR.

@@ -68,7 +68,7 @@ class Status:
     def is_leader(self) -> bool:
         return self.leader == self.member
 
-    def is_in_sync(self, statuses: Iterable["Status"]) -> bool:
+    def is_in_sync(self, statuses: Iterable[Status]) -> bool:
         """Return whether this member is at most `_MAX_RAFT_LAG` entries behind each of the given members.
 
         Members of other clusters are ignored. Each epoch is a separate cluster, and a member that returns from an

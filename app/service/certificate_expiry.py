@@ -76,7 +76,7 @@ def needs_restart(identity: Identity) -> bool:
         if restarted.trusted_pem == identity.trusted_pem:
             return False
         own_deadlines(restarted)  # raises an error if the new CAs reject the certificate
-    except (OSError, CertificateError):
+    except OSError, CertificateError:
         return False
     return True
 
@@ -109,7 +109,7 @@ def _handshake(client: ssl.SSLContext, server: ssl.SSLContext) -> ssl.SSLObject:
 
 def _chain_deadlines(connection: ssl.SSLSocket | ssl.SSLObject) -> Deadlines:
     """Return the deadlines of the peer's certificate and of the CAs that verified it."""
-    # The public `get_verified_chain` of Python 3.13 returns only DER, which the standard library can't parse.
+    # The public `get_verified_chain` returns only DER, which the standard library can't parse.
     chain = connection._sslobj.get_verified_chain()  # type: ignore[union-attr]
     return _deadlines(certificate.get_info() for certificate in chain)
 

@@ -6,10 +6,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import MISSING, field, fields
 from pathlib import Path
-from typing import Any, TypeVar
-
-_Settings = TypeVar("_Settings", bound=Any)  # a dataclass
-_Value = TypeVar("_Value")
+from typing import Any
 
 _URL = re.compile(r"https?://[-.a-zA-Z0-9]+(:[0-9]{1,5})?", re.ASCII)
 
@@ -21,7 +18,7 @@ class SettingsError(Exception):
         super().__init__("\n  ".join(["Invalid environment variables:", *problems]))
 
 
-def variable(name: str, parse: Callable[[str], _Value], rule: str, default: str | None = None) -> _Value:
+def variable[Value](name: str, parse: Callable[[str], Value], rule: str, default: str | None = None) -> Value:
     """Return a field for a dataclass of settings, whose value comes from an environment variable.
 
     Args:
@@ -31,13 +28,13 @@ def variable(name: str, parse: Callable[[str], _Value], rule: str, default: str 
         default: The text to use if the variable is not set, or None if it must be set.
     """
     metadata = {"variable": (name, parse, rule)}
-    settings_field: _Value = (
+    settings_field: Value = (
         field(metadata=metadata) if default is None else field(default=parse(default), metadata=metadata)
     )
     return settings_field
 
 
-def parse_environment(settings: type[_Settings], environment: Mapping[str, str]) -> _Settings:
+def parse_environment[Settings: Any](settings: type[Settings], environment: Mapping[str, str]) -> Settings:
     """Return an instance of `settings` from environment variables. Raises SettingsError with all errors at once."""
     values, problems = {}, []
     for setting in fields(settings):
@@ -51,7 +48,7 @@ def parse_environment(settings: type[_Settings], environment: Mapping[str, str])
             problems.append(f"{name}={environment[name]!r} {error}, but must be {rule}")
     if problems:
         raise SettingsError(problems)
-    parsed: _Settings = settings(**values)
+    parsed: Settings = settings(**values)
     return parsed
 
 

@@ -85,8 +85,6 @@ def _load_context(
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.verify_mode = ssl.CERT_REQUIRED
     context.check_hostname = check_hostname
-    # Trust an intermediate CA in `ca.crt` without its root, as etcd does, and as Python 3.13 does by default.
-    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     context.load_cert_chain(identity.certificate, identity.key)
     if purpose is ssl.Purpose.CLIENT_AUTH:
         # Disable session tickets. The server would send them unsolicited, and long-lived connections gain little from

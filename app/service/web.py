@@ -13,7 +13,7 @@ from service.tls import Identity
 
 _BLOCK_SIZE = 1 << 20
 
-# Without a context, Python 3.12 and later load the system's CAs for each opener, even for plain HTTP. That takes 40 ms.
+# Without a context, Python loads the system's CAs for each opener, even for plain HTTP. That takes 40 ms.
 _CONTEXT_WITHOUT_CAS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 
 
@@ -79,5 +79,5 @@ def _read(response: HTTPResponse, size: int | None = None) -> bytes:
 def _description(error: HTTPError) -> str:
     try:
         return str(json.loads(error.read(10_000))["description"])
-    except (OSError, HTTPException, ValueError, KeyError, TypeError):
+    except OSError, HTTPException, ValueError, KeyError, TypeError:
         return error.reason

@@ -122,4 +122,4 @@ def format_rows(rows: Sequence[tuple[str, ...]]) -> list[str]:
     """Format all rows as aligned lines. Each row begins with a counter's name."""
     named = [(format_name(name), *cells) for name, *cells in rows]
     name_width, *widths = (max(map(len, column)) for column in zip(*named, strict=True))
-    return [f"  {name:<{name_width}}  {' '.join(map(str.rjust, cells, widths))}" for name, *cells in named]
+    return [f"  {name:<{name_width}}  {' '.join(map(str.rjust, cells, widths, strict=True))}" for name, *cells in named]

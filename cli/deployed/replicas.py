@@ -39,7 +39,7 @@ def count(kube: Kube, namespace: str) -> int | None:
     """Return the count from a replica, or None if no replica returns it."""
     try:
         return int(_read(kube, first_pod(kube, namespace, "counter"), "/fetch")["value"])
-    except (CommandError, TypeError):  # the value is None if the total is invalid
+    except CommandError, TypeError:  # the value is None if the total is invalid
         return None
 
 

@@ -106,7 +106,7 @@ def _reaches_replicas(address: str, replicas: Sequence[Program]) -> bool:
             answer = client.getresponse().read().decode()
         except ConnectionRefusedError:
             return False  # a cluster without pods refuses connections; this process never does
-        except (OSError, HTTPException):
+        except OSError, HTTPException:
             return True  # a replica has just exited, and dropped the connection
     return any(f'"{replica.name}"' in answer for replica in replicas)
 

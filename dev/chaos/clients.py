@@ -72,7 +72,7 @@ def incrementing(
             client.result()
 
 
-def _increment_with_key(client: "_Client", key: str, answers: list[Answer], timeout: float) -> None:
+def _increment_with_key(client: _Client, key: str, answers: list[Answer], timeout: float) -> None:
     """Retry a request with the same Idempotency-Key until the outcome is final.
 
     The outcome is final if the request returns a value (200), its value is lost (409), or its limit is reached (412).
@@ -122,7 +122,7 @@ class _Client:
             if status == http.client.OK:
                 value, epoch = int(json.loads(body)["value"]), int(response.getheader("X-Count-Epoch") or 0)
             may_count = status != http.client.TOO_MANY_REQUESTS and b"not counted" not in body
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             pass  # the request failed, so `value` stays 0
         self._requests += 1
         if not value or self._requests % _REQUESTS_PER_CONNECTION == 0:

@@ -39,7 +39,7 @@ class Fault:
     restores: bool = False  # whether clients wait until etcd has been restored
     goal_in_restarts: float = 1.6  # the time goal in a full deployment, as a multiple of a member's restart
 
-    def when_full(self, restart_seconds: float, *, has_many_counters: bool) -> "Fault":
+    def when_full(self, restart_seconds: float, *, has_many_counters: bool) -> Fault:
         """Return this fault with the goals for a full deployment, in which a member's restart takes this long."""
         restarts = self.goal_in_restarts + (_RESTARTS_TO_READ_COUNTERS if self.restores and has_many_counters else 0)
         seconds = round(restarts * restart_seconds, 1)

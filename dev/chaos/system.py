@@ -70,7 +70,7 @@ class System:
     def namespace(self) -> str:
         return self.target.namespace
 
-    def in_namespace(self, namespace: str, port: int | None = None) -> "System":
+    def in_namespace(self, namespace: str, port: int | None = None) -> System:
         """Return a `System` for another namespace of the same cluster, optionally with another node port."""
         return replace(self, target=self.target.in_namespace(namespace), port=port or self.port)
 
@@ -90,7 +90,7 @@ class System:
         return f"http://{self.addresses[0]}:{self.port}"
 
     @property
-    def nfs(self) -> "System":
+    def nfs(self) -> System:
         """The `System` for the namespace of the NFS server that stores the snapshots."""
         return self.in_namespace(f"{self.namespace}-nfs")
 

@@ -107,7 +107,7 @@ def _buildx_builder(client: docker.DockerClient) -> str | None:
     try:
         run(["docker", "buildx", "version"])
         return run(["docker", "context", "show"]).strip()
-    except (CommandError, FileNotFoundError):
+    except CommandError, FileNotFoundError:
         return None
 
 

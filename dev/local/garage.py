@@ -9,7 +9,7 @@ from pathlib import Path
 
 from obstore.store import S3Store
 
-from tools import conda_forge
+from local import conda_forge
 from tools.commands import run
 from tools.ports import LOCALHOST
 from tools.waiting import wait_for

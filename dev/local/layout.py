@@ -32,7 +32,7 @@ FIRST_REGISTRY_PORT = 5001
 class Node:
     """One machine of the cluster: a network namespace and a mount namespace."""
 
-    def __init__(self, layout: "Layout", name: str, host: int, pods: int, zone: str = "") -> None:
+    def __init__(self, layout: Layout, name: str, host: int, pods: int, zone: str = "") -> None:
         """`host` is the last octet of the node's address, and `pods` is the third octet of its pod network."""
         self.name = name
         self.zone = zone
@@ -107,7 +107,7 @@ def find_layout(name: str) -> Layout | None:
     try:
         values = json.loads((STATE_ROOT / name / "cluster.json").read_text(encoding="utf-8"))
         return Layout(name, values["index"], values["size"])
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
 
 

@@ -7,22 +7,19 @@ import json
 import re
 import sys
 from collections.abc import Collection
+from compression import zstd
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
+from local import conda_forge
 from local.cluster import binaries
 from local.cluster.images import DOCKERFILE, dockerfile_image
+from local.conda_forge import Pin
 from ops.stack_config import PROJECT_FOLDER
-from tools import conda_forge, downloads, etcd_programs, files, go_compiler
+from tools import downloads, etcd_programs, files, go_compiler
 from tools.arguments import Parser
 from tools.commands import run
-from tools.conda_forge import Pin
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 # The modules to upgrade, each with the prefix of all modules that are released together with it.
 ETCD = {"go.etcd.io/etcd/client/v3": "go.etcd.io/etcd/"}
@@ -82,8 +79,7 @@ def conda_packages(upgrade: bool) -> None:
 def _published_pins(names: Collection[str]) -> dict[str, list[Pin]]:
     """Return the channel's releases of these packages, by name. Each list ends with the newest version's best build.
 
-    The best build has the fewest dependencies, because we install no dependencies. For Go, that is the build without
-    cgo.
+    The best build has the fewest dependencies, because we install no dependencies.
     """
 
     def unless_other_package(record: dict[str, Any]) -> dict[str, Any] | None:  # all records would take gigabytes

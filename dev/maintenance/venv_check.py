@@ -1,4 +1,4 @@
-"""Print `outdated` if the current virtual environment was created for another Python version, or has been moved."""
+"""Print `outdated` if the current virtual environment was moved, or if its Python is too old or was upgraded."""
 
 import sys
 import sysconfig
@@ -14,7 +14,8 @@ def is_outdated() -> bool:
         line.startswith("command = ") and not line.endswith((f" {folder}", f" {folder.resolve()}")) for line in settings
     )
     # Each minor version of Python has its own folder for packages.
-    return is_moved or not Path(sysconfig.get_path("purelib")).is_dir()
+    is_upgraded = not Path(sysconfig.get_path("purelib")).is_dir()
+    return is_moved or is_upgraded or sys.version_info < (3, 15)
 
 
 if __name__ == "__main__" and is_outdated():

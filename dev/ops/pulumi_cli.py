@@ -307,7 +307,7 @@ def _login_backend() -> str:
     try:
         folder = folder or f"{pwd.getpwuid(os.getuid()).pw_dir}/.pulumi"  # the CLI ignores HOME
         return str(json.loads(Path(folder, "credentials.json").read_bytes()).get("current", ""))
-    except (KeyError, OSError, ValueError):
+    except KeyError, OSError, ValueError:
         return ""
 
 

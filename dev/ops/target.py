@@ -63,7 +63,7 @@ class Target:
         kubeconfig = str(self.layout.kubeconfig) if self.layout else self.config["kubeconfig"]
         return Deployment(self.kube, self.namespace, kubeconfig)
 
-    def in_namespace(self, namespace: str) -> "Target":
+    def in_namespace(self, namespace: str) -> Target:
         """Return the same cluster and stack, but with another namespace."""
         values = {**self.config.values, f"{stack_config.PROJECT}:namespace": namespace}
         return Target(replace(self.config, values=values), self.layout)

@@ -1,7 +1,15 @@
 """A highly available counter on Kubernetes. The module `system` lists its parts."""
 
+import sys
 from importlib import import_module
 from typing import TYPE_CHECKING
+
+# `pulumi install` keeps a virtual environment with an older Python, where the other modules would raise SyntaxError.
+if sys.version_info < (3, 15):  # noqa: UP036
+    sys.exit(
+        f"ha-counter needs Python 3.15 or later, but {sys.prefix} has {sys.version.split()[0]}. "
+        "Install a newer Python, and create the virtual environment again"
+    )
 
 if TYPE_CHECKING:
     from ha_counter.config.args import ClientArgs, HaCounterArgs

@@ -3,14 +3,14 @@
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
-from typing import Any, Self, TypeAlias
+from typing import Any, Self
 
 import grpc
 
 from service.tls import Identity
 
 # A serialized response, or the status code of a failed call, optionally with details.
-CallResult: TypeAlias = bytes | grpc.StatusCode | tuple[grpc.StatusCode, str]
+type CallResult = bytes | grpc.StatusCode | tuple[grpc.StatusCode, str]
 
 
 @dataclass

@@ -1,16 +1,13 @@
 """TLS certificates for the programs under test, issued in the same way as in a local deployment."""
 
 import shutil
-import ssl
 import tempfile
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime, timedelta
 from enum import Enum, auto
 from pathlib import Path
 from typing import Any
 
-import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
@@ -29,21 +26,6 @@ _NAMES: Mapping[str, Mapping[str, list[str]]] = {
 }
 
 _DAY = timedelta(days=1)
-
-
-@contextmanager
-def strict_x509() -> Iterator[None]:
-    """Make Python check certificates strictly, as Python 3.13 and later do by default."""
-    original_new = ssl.SSLContext.__new__
-
-    def make_strict(*arguments: Any, **keywords: Any) -> ssl.SSLContext:
-        context = original_new(*arguments, **keywords)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT
-        return context
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(ssl.SSLContext, "__new__", make_strict)
-        yield
 
 
 class Flaw(Enum):

@@ -215,7 +215,8 @@ def test_inaccessible_volume_names_user_and_fs_group(tmp_path, unused_ports, pro
     address = {"MY_POD_IP": "127.0.0.1", "ETCD_ENDPOINTS": f"http://127.0.0.1:{etcd}"}
     variables = BACKUP | MEMBER | folders | address | {"PORT": port, "METRICS_PORT": metrics_port}
     # Import the lazily loaded modules first, too, because the user may lack permission to read Python or the checkout.
-    script = f"import encodings.idna, grpc._channel, os; from {program}.__main__ import main; os.setuid({user}); main()"
+    imports = f"import encodings.idna, glob, grpc._channel, os; from {program}.__main__ import main"
+    script = f"{imports}; os.setuid({user}); main()"
     with start("-c", script, **variables) as process:
         try:
             message = next(line for line in process.stdout if "Permission denied" in line)

@@ -13,6 +13,7 @@ from kubernetes.config import new_client_from_config
 from cli.deployed import backup, cluster_record, replicas
 from controller.kubernetes_api import KubernetesApi
 from ha_counter.errors import CommandError
+from local import conda_forge
 from local.cluster import binaries
 from ops import stack as commands
 from ops import stack_config
@@ -26,7 +27,7 @@ from tests.docs.pages import ROOT
 from tests.ops.engine.small_programs import run_isolated
 from tests.quick_runs import quick_runs  # noqa: F401
 from tests.time_limit import skip_after
-from tools import conda_forge, etcd_programs
+from tools import etcd_programs
 from tools.kube.kube import Kube
 from tools.streams import try_print
 from tools.waiting import wait_for

@@ -15,6 +15,7 @@ import pytest
 from backup.metrics import Metrics
 from backup.service import Backup
 from backup.settings import Settings
+from local import conda_forge
 from local.garage import running_garage
 from member import command
 from member.addresses import CLIENT_PORT, PEER_PORT
@@ -24,7 +25,7 @@ from tests.app.environments import MEMBER
 from tests.members.cluster import Cluster, MemberProcess, wait_until
 from tests.members.pausable_replica import SHORT_TIMEOUTS
 from tests.ports import unused_ports
-from tools import conda_forge, etcd_programs
+from tools import etcd_programs
 
 
 @pytest.fixture(scope="session")

@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
-from typing import TypeVar
 
 from aetcd.rpc import KeyValue, RangeRequest
 
@@ -27,8 +26,6 @@ from tests.members.cluster import TIMEOUT, wait_until
 
 # Seconds between two reads by the same client.
 FETCH_INTERVAL = 0.02
-
-_Result = TypeVar("_Result")
 
 
 @dataclass(frozen=True)
@@ -210,7 +207,7 @@ def receipt_keys(endpoints: Sequence[Endpoint]) -> set[bytes]:
     return {pair.key for pair in all_keys(endpoints) if pair.key.startswith(keys.RECEIPT_PREFIX)}
 
 
-def retry(call: Callable[[], _Result]) -> _Result:
+def retry[Result](call: Callable[[], Result]) -> Result:
     """Retry a call until etcd answers."""
     deadline = time.monotonic() + TIMEOUT
     while True:

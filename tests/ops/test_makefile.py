@@ -61,7 +61,7 @@ def test_only_package_index_variables_are_inherited(tmp_path):
     )
     python = tmp_path / ".venv/bin/python"
     python.parent.mkdir(parents=True)
-    (tmp_path / ".venv/lib/python3.11/site-packages").mkdir(parents=True)
+    (tmp_path / ".venv/lib/python3.15/site-packages").mkdir(parents=True)
     python.write_text('#!/bin/sh\n[ "$*" = "-m tools.etcd_programs" ] && env\n')
     python.chmod(0o755)
 
@@ -188,6 +188,6 @@ def run_with_fake_python(folder, command):
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text("""#!/bin/sh\nprintf '%s\\0' "$@" >> words\n""")
         file.chmod(0o755)
-    (folder / ".venv/lib/python3.11/site-packages").mkdir(parents=True)
+    (folder / ".venv/lib/python3.15/site-packages").mkdir(parents=True)
     link_makefile(folder)
     return subprocess.run(command, cwd=folder, env={"PATH": os.environ["PATH"]}, capture_output=True, text=True)

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from local import conda_forge
 from local.cluster import binaries
 from ops import pulumi_cli, stack_config
 from tests.command_fixtures import *  # noqa: F403
 from tests.real_programs.pulumi_project import PROGRAM, PROJECT_FILE, Project
 from tests.time_limit import skip_after
-from tools import conda_forge
 
 
 def pytest_runtest_setup():

@@ -15,7 +15,7 @@ Event = dict[str, str]
 class FakeImage:
     """A fake image. Its ID and digest are a hash of its build input."""
 
-    def __init__(self, engine: "FakeDocker", content: bytes) -> None:
+    def __init__(self, engine: FakeDocker, content: bytes) -> None:
         self.id = f"sha256:{hashlib.sha256(content).hexdigest()}"
         self.tags: list[str] = []
         self.attrs: dict[str, Any] = {"RepoDigests": []}

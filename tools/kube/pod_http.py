@@ -86,5 +86,5 @@ def _error_reason(content: bytes) -> str:
     try:
         error = json.loads(content)
         return str(error["description"] if "description" in error else error["message"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return content[:200].decode(errors="replace")

@@ -168,7 +168,7 @@ class Bucket:
             self._create_stores(is_virtual_host=True)
         self._may_be_virtual_host = False
 
-    def _list(self, folder: str, since: DataVersion) -> Iterator["ObjectMeta"]:
+    def _list(self, folder: str, since: DataVersion) -> Iterator[ObjectMeta]:
         """Yield a folder's objects that have at least this version, the oldest first."""
         with self._translate_errors("s3:ListBucket"):
             for page in self._store.list(folder, offset=f"{folder}/{_format(since)}"):

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 _ECS_VARIABLE = "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"
 
 
-def bucket_credentials(settings: Settings) -> tuple["S3Config", str]:
+def bucket_credentials(settings: Settings) -> tuple[S3Config, str]:
     """Return obstore's options for the first complete kind of credentials, and the URL of the server that issues them.
 
     The URL is "" for an access key. Raises SettingsError if no kind is complete, because obstore would then use the

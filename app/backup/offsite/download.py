@@ -14,7 +14,6 @@ from contextlib import contextmanager
 from dataclasses import replace
 from itertools import takewhile
 from pathlib import Path
-from typing import TypeVar
 
 from backup import import_export, member_snapshot
 from backup.journal import add_file, last_revision, totals_after
@@ -35,8 +34,6 @@ _log = logging.getLogger(__name__)
 
 # Log the download progress once per this many journal pieces. One hour produces up to 1,200 pieces.
 _PIECES_PER_REPORT = 100
-
-_Content = TypeVar("_Content")
 
 
 class Downloader:
@@ -97,12 +94,12 @@ class Downloader:
             finally:
                 shutil.rmtree(self._scratch, ignore_errors=True)
 
-    def _download_first_valid(
+    def _download_first_valid[Content](
         self,
         stored_snapshots: Iterable[StoredSnapshot],
         file: Path,
-        read: Callable[[Path, Path, Identity | None], _Content],
-    ) -> tuple[StoredSnapshot, _Content] | None:
+        read: Callable[[Path, Path, Identity | None], Content],
+    ) -> tuple[StoredSnapshot, Content] | None:
         """Download the first valid snapshot. Return it with the result of `read`, or None if no snapshot is valid."""
         for stored in stored_snapshots:
             if stored.name in self._damaged:

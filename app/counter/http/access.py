@@ -124,7 +124,7 @@ def parse_clients(text: str) -> Clients:
             tokens, count, read = (_texts(entry[field]) for field in ("tokens", "count", "read"))
             client = Client(name, countable=CounterSet(count), readable=CounterSet([*count, *read]))
             by_hash |= dict.fromkeys(tokens, client)
-    except (ValueError, TypeError, KeyError, AttributeError):
+    except ValueError, TypeError, KeyError, AttributeError:
         raise ValueError("is not a JSON object of clients, each with the lists `tokens`, `count` and `read`") from None
     if not by_hash or not all(map(_HASH.fullmatch, by_hash)):
         raise ValueError("must have at least one token hash, and each must be `sha256:` and 64 hexadecimal digits")

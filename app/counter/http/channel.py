@@ -33,7 +33,7 @@ _LIFETIME = (10.0, 20.0)
 class _Task(WSGITask):  # type: ignore[misc]
     """The object that calls the app for one request."""
 
-    def __init__(self, channel: "Channel", request: Parser) -> None:
+    def __init__(self, channel: Channel, request: Parser) -> None:
         """Build the WSGI environment earlier than waitress does, because `TwoStepApp.begin` needs it."""
         super().__init__(channel, request)
         environ = self.get_environment()
@@ -104,7 +104,7 @@ class Channel(HTTPChannel):  # type: ignore[misc]
 
     # Responses
 
-    def task_class(self, _channel: "Channel", _request: Parser) -> _Task | None:
+    def task_class(self, _channel: Channel, _request: Parser) -> _Task | None:
         """Return the current request's task. waitress calls this to create one, but ours already exists."""
         return self._task
 

@@ -152,7 +152,7 @@ def _content(body: bytes, content_type: str) -> object:
     """Parse a body as JSON or as a form. Many clients send the wrong Content-Type, so it only identifies multipart."""
     try:
         return json.loads(body)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         pass
     text = body.decode(errors="replace")
     if "multipart/form-data" in content_type.lower():

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import parse_qsl
 
 import falcon
@@ -11,8 +11,6 @@ from counter.http.environ import MISSPELLED_KEY_HEADER
 from counter.http.idempotency_key import normalized_key
 from etcd.keys import MAX_ABOVE, NAME_PATTERN, NAME_RULE
 from service.falcon_app import MAX_QUOTED
-
-_Default = TypeVar("_Default", str, None)
 
 _MAX_BY = 1_000_000
 
@@ -104,7 +102,7 @@ def _whole_number(environ: Mapping[str, Any], parameter: str, minimum: int, maxi
     return int(text)
 
 
-def _parameter(environ: Mapping[str, Any], name: str, default: _Default) -> str | _Default:
+def _parameter[Default: (str, None)](environ: Mapping[str, Any], name: str, default: Default) -> str | Default:
     """Return a query parameter, or `default` if it is absent.
 
     Rejects a parameter that has uppercase letters or occurs twice, because it would otherwise be silently ignored.

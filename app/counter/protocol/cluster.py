@@ -9,7 +9,6 @@ lower, the members' data have diverged, and the controller is about to end the e
 
 import logging
 from collections.abc import Iterator
-from typing import TypeVar
 
 from aetcd.rpc import RangeRequest, RangeResponse, TxnRequest, TxnResponse
 
@@ -19,8 +18,6 @@ from etcd.errors import EtcdUnavailableError
 from etcd.watch import Revision
 
 _log = logging.getLogger(__name__)
-
-_Response = TypeVar("_Response", RangeResponse, TxnResponse)
 
 
 class ReceiptLostError(Exception):
@@ -77,12 +74,12 @@ class Cluster:
             raise EtcdUnavailableError(message)
         self.known_revision = max(self.known_revision, revision)
 
-    def _check(self, response: _Response, min_revision: int) -> _Response:
+    def _check[Response: (RangeResponse, TxnResponse)](self, response: Response, min_revision: int) -> Response:
         self._check_cluster(response)
         self.check_revision(response.header.revision, min_revision)
         return response
 
-    def _check_cluster(self, response: _Response) -> _Response:
+    def _check_cluster[Response: (RangeResponse, TxnResponse)](self, response: Response) -> Response:
         if response.header.cluster_id != self.number:
             raise ReceiptLostError
         return response

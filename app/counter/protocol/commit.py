@@ -253,7 +253,7 @@ def _is_written_by(batch: Batch, receipt_value: bytes) -> bool:
     try:
         values = apply_increments(batch.increments, receipts.previous_totals_in(receipt_value))
         return receipts.counted_in(receipt_value) == batch.counted + numbers_taken(batch.increments, values)
-    except (KeyError, ValueError):  # the receipt is for other counters, or is damaged
+    except KeyError, ValueError:  # the receipt is for other counters, or is damaged
         return False
 
 

@@ -104,7 +104,7 @@ class CountingLoop:
         self._batches_to_check -= 1
         try:
             outcome = read_outcome(self._joiner.epoch_state, _batch_of(increments, receipt))
-        except (EtcdError, ReceiptLostError):
+        except EtcdError, ReceiptLostError:
             return increments
         return self._settle_blocking(increments, outcome, receipt) if isinstance(outcome, Blocked) else increments
 
@@ -234,7 +234,7 @@ class CountingLoop:
         }
         try:
             totals = self._totals_since(results, receipt)
-        except (EtcdError, ReceiptLostError):
+        except EtcdError, ReceiptLostError:
             self._inbox.put_back(increments)
             raise
         remaining = []

@@ -188,7 +188,8 @@ class EpochState:
             return  # `new` predates the known total, and its key may have been deleted since
         is_same_key = new.first_seen <= known.last_seen
         if is_same_key and (new.value < known.value or new.mod_revision < known.mod_revision):
-            self.totals[name] = Total(*map(max, known, new))._replace(first_seen=min(known.first_seen, new.first_seen))
+            highest = Total(*map(max, known, new, strict=True))
+            self.totals[name] = highest._replace(first_seen=min(known.first_seen, new.first_seen))
             # Responses and watch events can arrive out of order, so compare revisions to see if the total was lowered.
             earlier, later = sorted((known, new), key=lambda total: total.mod_revision)
             if later.value < earlier.value and later.mod_revision > earlier.mod_revision:

@@ -98,7 +98,7 @@ class PendingIncrement(Increment):
             raise TimeoutError
         return self.outcome
 
-    def add_done_callback(self, callback: Callable[["PendingIncrement"], object], /) -> None:
+    def add_done_callback(self, callback: Callable[[PendingIncrement], object], /) -> None:
         """Call a function when the increment is settled, or now if it is settled already.
 
         The thread that settles the increment calls the function.

@@ -172,7 +172,7 @@ class _Handler(socketserver.StreamRequestHandler):
             while line := self.rfile.readline():
                 try:
                     batch = parse_batch(line)
-                except (ValueError, TypeError):
+                except ValueError, TypeError:
                     _log.warning(
                         "batch from %s has a format that this release can't read: %r",
                         self.client_address[0],

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import asdict
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from counter import __version__
 from counter.coalesced_read import CoalescedRead
@@ -39,8 +39,6 @@ _MAX_AGE = 1.0
 # Seconds to wait for each program's status, and for all of them together.
 _CALL_TIMEOUT = 0.4
 _OVERALL_TIMEOUT = 0.5
-
-_Answer = TypeVar("_Answer")
 
 
 class StatusReader:
@@ -156,7 +154,7 @@ def _fetch_status(url: str) -> dict[str, Any]:
     return dict(json.loads(web.call(f"{url}/status", _CALL_TIMEOUT))) if url else {}
 
 
-def _result_before(deadline: float, future: Future[_Answer]) -> _Answer | None:
+def _result_before[Answer](deadline: float, future: Future[Answer]) -> Answer | None:
     """Return the result of a future, or None if it fails or is not done by the deadline."""
     try:
         return future.result(max(deadline - time.monotonic(), 0))

@@ -2,7 +2,8 @@
 
 from pathlib import Path
 
-from tools import conda_forge, etcd_programs, go_module
+from local import conda_forge
+from tools import etcd_programs, go_module
 from tools.go_module import GoModule
 
 KUBERNETES = ("kubernetes-server", "kubernetes-node", "kubernetes-client")

@@ -10,10 +10,11 @@ from pathlib import Path
 
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import is_ready
+from local import conda_forge
 from local.cluster import binaries, certificates, control_plane, images, network, node, registry
 from local.layout import Layout, find_or_create, locked, release
 from local.machine import cgroups, daemons, host, packages
-from tools import conda_forge, etcd_programs, go_module, locks
+from tools import etcd_programs, go_module, locks
 from tools.folders import cache_root
 from tools.kube.kube import Kube
 from tools.steps import Steps

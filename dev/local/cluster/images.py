@@ -1,4 +1,4 @@
-"""Base images, built here from the compiled programs and from Debian's packages instead of being pulled.
+"""Base images, built here from the compiled programs, Debian and conda-forge's Python instead of being pulled.
 
 In the cluster's registry and Docker engine they have their public names, so that manifests and the Dockerfile need no
 changes.
@@ -14,6 +14,7 @@ from pathlib import Path
 import docker
 import docker.auth
 
+from local import conda_forge
 from local.cluster import binaries
 from local.cluster.node import PAUSE_IMAGE
 from local.docker_images import build, docker_client
@@ -23,7 +24,8 @@ from tools.commands import run
 from tools.folders import cache_root
 
 DOCKERFILE = Path(__file__).parents[3] / "Dockerfile"
-PYTHON_PACKAGES = ("python3", "python3-pip", "ca-certificates")
+# What Python needs besides a minimal Debian. As in the official image, it uses Debian's libraries.
+PYTHON_DEPENDENCIES = ("ca-certificates", "libexpat1", "libffi8", "libmpdec4", "libsqlite3-0")
 MADE_FROM = "ha-counter.made-from"
 
 
@@ -50,34 +52,33 @@ def dockerfile_image(argument: str) -> str:
 def build_python_root() -> Path:
     """Return the tar file of the Python base image's file system. Builds it if it does not exist.
 
-    Only one process at a time may build it. Raises CommandError with the end of debootstrap's output.
+    Only one process at a time may build it. Raises CommandError if Python's download or debootstrap fails.
     """
-    # The Debian release, at the end of the official image's tag. Our image has that release's own Python.
+    python = conda_forge.install(["python"], lambda _: None).parent
+    # The Debian release, at the end of the official image's tag.
     release = dockerfile_image("PYTHON_IMAGE").rpartition("-")[2]
-    target = cache_root() / f"python-{release}.tar"
+    target = cache_root() / f"{release}-{python.name}.tar"
     if target.exists():
         return target
-    include = f"--include={','.join(PYTHON_PACKAGES)}"
+    include = f"--include={','.join(PYTHON_DEPENDENCIES)}"
     with files.staging_folder(target) as folder:
         root, tar = folder / "root", folder / "root.tar"
         # debootstrap gets its own mount namespace, so that its mounts disappear with it, even if it is killed.
         run(["unshare", "--mount", "debootstrap", "--variant=minbase", include, release, root])
-        _resemble_official_python(root)
+        _resemble_official_python(root, python)
         run(["tar", "--create", f"--file={tar}", f"--directory={root}", "--exclude=./proc/*", "--exclude=./sys/*", "."])
         tar.rename(target)
     return target
 
 
-def _resemble_official_python(root: Path) -> None:
+def _resemble_official_python(root: Path, python: Path) -> None:
     """Make a root file system behave like the official Python image.
 
-    `python` and `pip` are on PATH, and pip may install system-wide. The image also gets this machine's CA certificates
-    and pip settings, because the containers that build images use the same network as this machine.
+    Python is in /usr/local, without compiled bytecode. The image also gets this machine's CA certificates and pip
+    settings, because the containers that build images use the same network as this machine.
     """
-    for name, program in {"python": "python3", "python3": "python3", "pip": "pip3"}.items():
-        (root / "usr/local/bin" / name).symlink_to(f"/usr/bin/{program}")
-    for marker in root.glob("usr/lib/python3*/EXTERNALLY-MANAGED"):
-        marker.unlink()
+    bytecode = shutil.ignore_patterns("__pycache__")
+    shutil.copytree(python, root / "usr/local", symlinks=True, ignore=bytecode, dirs_exist_ok=True)
     for file in ("etc/ssl/certs/ca-certificates.crt", "etc/pip.conf"):
         if Path("/", file).exists():
             shutil.copyfile(Path("/", file), root / file)
@@ -103,7 +104,7 @@ def base_images() -> list[BaseImage]:
         ),
         BaseImage(
             dockerfile_image("PYTHON_IMAGE"),
-            (f"ADD {python.name} /", "ENV LANG=C.UTF-8", 'CMD ["python3"]'),
+            (f"ADD {python.name} /", "RUN python -B -m ensurepip --default-pip", 'CMD ["python3"]'),
             [python],
         ),
     ]

@@ -11,14 +11,11 @@ import os
 import stat
 import time
 from collections.abc import Callable, Iterator
-from typing import TypeVar
 
 from nfs_rs import Client, File, FileInfo, FileType, NfsError
 
 BLOCK = 4096
 RETRY_INTERVAL = 0.25
-
-T = TypeVar("T")
 
 
 class Filesystem:
@@ -153,7 +150,7 @@ class Filesystem:
 
         self._call(change)
 
-    def _call(self, action: Callable[[Client], T]) -> T:
+    def _call[Result](self, action: Callable[[Client], Result]) -> Result:
         """Return the action's result. Raises the server's error, or EIO if it does not answer in time.
 
         After a restart of the server, the nfs-rs client no longer works, so the action is retried with a new client.

@@ -66,7 +66,7 @@ class Placement:
         return [
             name
             for name, own in neighbors.items()
-            if not any(other != own and all(map(operator.le, other, own)) for other in neighbors.values())
+            if not any(other != own and all(map(operator.le, other, own, strict=True)) for other in neighbors.values())
         ]
 
 

@@ -6,16 +6,14 @@ Such a setting can be passed to a resource unchanged. Code that computes somethi
 
 from collections import ChainMap
 from collections.abc import Callable, Iterator, Mapping
-from typing import TypeVar, cast
+from typing import cast
 
 import pulumi
 
 from ha_counter.config.settings import Settings
 
-_Result = TypeVar("_Result")
 
-
-def resolved(settings: Settings, compute: Callable[[Settings], _Result]) -> "_Result | pulumi.Output[_Result]":
+def resolved[Result](settings: Settings, compute: Callable[[Settings], Result]) -> Result | pulumi.Output[Result]:
     """Call `compute` with plain setting values, and return its result.
 
     Whenever `compute` reads a setting that is an Output, it is aborted, and called again once the value is known. So it
@@ -28,9 +26,7 @@ def resolved(settings: Settings, compute: Callable[[Settings], _Result]) -> "_Re
         return compute(cast(Settings, _PlainSettings(settings)))
     except _UnresolvedError as unresolved:
         name, output = unresolved.args
-    computed: pulumi.Output[_Result] = output.apply(
-        lambda value: resolved(with_setting(settings, name, value), compute)
-    )
+    computed: pulumi.Output[Result] = output.apply(lambda value: resolved(with_setting(settings, name, value), compute))
     return computed
 
 

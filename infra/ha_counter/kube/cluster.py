@@ -44,7 +44,7 @@ def refusal_reason(status: int, body: bytes) -> str:
     """Return the message of a Kubernetes `Status`, or the beginning of the body if the response is something else."""
     try:
         return str(json.loads(body)["message"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return body[:200].decode(errors="replace").strip() or f"status {status}"
 
 

@@ -156,9 +156,7 @@ def _load_client_config(context: Context, server: str, user: Fields) -> Any:  # 
 
 def _tls_context(config: Any) -> ssl.SSLContext:  # noqa: ANN401
     tls = ssl.create_default_context(cafile=config.ssl_ca_cert)
-    # app/controller/kubernetes_api.py explains why X509_STRICT is off. PARTIAL_CHAIN trusts an intermediate CA without
-    # its root, as kubectl does.
-    tls.verify_flags = tls.verify_flags & ~ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN
+    tls.verify_flags &= ~ssl.VERIFY_X509_STRICT  # app/controller/kubernetes_api.py explains why
     if not config.verify_ssl:
         tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
         urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)

@@ -109,7 +109,7 @@ def _parse(content: str | bytes, title: str) -> Fields:
     except yaml.MarkedYAMLError as error:
         line = f" at line {error.problem_mark.line + 1}" if error.problem_mark else ""
         raise CommandError(f"{title} has invalid YAML or JSON{line}") from None
-    except (yaml.YAMLError, TypeError, ValueError):
+    except yaml.YAMLError, TypeError, ValueError:
         raise CommandError(f"{title} is not a map in YAML or JSON") from None
 
 
@@ -121,7 +121,7 @@ def _entries(files: list[_File], kind: str) -> dict[str, tuple[Fields, _File]]:
             for entry in file.content.get(f"{kind}s") or ():
                 fields = {key: value for key, value in (entry.get(kind) or {}).items() if value}
                 entries.setdefault(str(entry["name"]), (_with_absolute_paths(fields, file.path), file))
-        except (AttributeError, KeyError, TypeError):
+        except AttributeError, KeyError, TypeError:
             raise CommandError(f"the `{kind}s` of {file.path or 'the kubeconfig'} are not a list with names") from None
     return entries
 

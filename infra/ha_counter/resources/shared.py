@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TypeVar
 
 import pulumi
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
@@ -12,8 +11,6 @@ from ha_counter.config.settings import Settings
 from ha_counter.kube.cluster import Object
 from ha_counter.kube.objects import PART_OF
 from ha_counter.names import Workload
-
-_Result = TypeVar("_Result")
 
 
 @dataclass(frozen=True)
@@ -44,11 +41,11 @@ class SharedArgs:
     opts: pulumi.ResourceOptions
     retained: pulumi.ResourceOptions
 
-    def resolved(self, compute: Callable[["SharedArgs"], _Result]) -> "_Result | pulumi.Output[_Result]":
+    def resolved[Result](self, compute: Callable[[SharedArgs], Result]) -> Result | pulumi.Output[Result]:
         """Call `compute` with these arguments once the settings that it reads are known (see `outputs.resolved`)."""
         return resolved(self.settings, lambda settings: compute(replace(self, settings=settings)))
 
-    def with_real_size(self, compute: Callable[[Settings], _Result]) -> pulumi.Output[_Result]:
+    def with_real_size[Result](self, compute: Callable[[Settings], Result]) -> pulumi.Output[Result]:
         """Call `compute` with settings in which `etcdStorage` is what the members' volumes hold so far."""
         return self.member_volume_size.apply(
             lambda size: resolved(with_setting(self.settings, "etcd_storage", str(size)), compute)

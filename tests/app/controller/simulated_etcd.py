@@ -12,7 +12,7 @@ from etcd.member import DataHash
 class DataDir:
     """A member's data: its cluster's Raft log up to `revision`. `member_id` is the member's ID in etcd."""
 
-    cluster: "Cluster | None"
+    cluster: Cluster | None
     epoch: int
     member_id: int = 0
     revision: int = 0

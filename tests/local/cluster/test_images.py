@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from ha_counter.errors import CommandError
+from local import conda_forge
 from local.cluster import images
 from local.cluster.images import BaseImage, base_images, dockerfile_image, in_registry
 from tools.folders import cache_root
@@ -36,6 +37,12 @@ def test_all_base_images_are_built_locally(monkeypatch):
     assert {dockerfile_image(argument) for argument in arguments if argument.endswith("_IMAGE")} <= built
 
 
+def test_local_python_has_the_minor_version_of_the_official_image():
+    minor_version = conda_forge.pins()["python"].version.rpartition(".")[0]
+
+    assert dockerfile_image("PYTHON_IMAGE").startswith(f"python:{minor_version}-")
+
+
 def test_image_is_pushed_once_for_same_files(cluster, engine, tmp_path):
     (tmp_path / "program").touch()
     image = BaseImage("program:1", ("COPY program /",), [tmp_path / "program"])
@@ -56,7 +63,13 @@ def test_image_is_pushed_once_for_same_files(cluster, engine, tmp_path):
 
 @pytest.fixture
 def debootstrap(install):
-    """Replace `unshare`, which runs debootstrap, with a script that creates a minimal Debian folder tree."""
+    """Replace `unshare`, which runs debootstrap, with a script that creates a minimal Debian folder tree.
+
+    Python is already in the cache, so nothing is downloaded.
+    """
+    programs = conda_forge.programs_folder(["python"])
+    programs.mkdir(parents=True)
+    (programs / "python").touch()
     install(
         "unshare",
         """
@@ -76,7 +89,7 @@ def test_python_root_is_built_once(monkeypatch):
 
     with tarfile.open(root) as tar:
         assert "./usr/local/bin/python" in tar.getnames()
-    assert list(cache_root().glob("python*")) == [root]
+    assert list(cache_root().glob("*.tar*")) == [root]
 
 
 @pytest.mark.usefixtures("debootstrap")
@@ -84,8 +97,8 @@ def test_killed_build_of_python_root_is_retried():
     code = "from local.cluster import images; images.build_python_root()"
     process = subprocess.run([sys.executable, "-c", code], env={**os.environ, "THEN": "kill -9 $PPID"})
     assert process.returncode == -9
-    assert not list(cache_root().glob("python*.tar"))
+    assert not list(cache_root().glob("*.tar"))
 
     root = images.build_python_root()
 
-    assert list(cache_root().glob("python*")) == [root]
+    assert list(cache_root().glob("*.tar*")) == [root]

@@ -295,8 +295,6 @@ class FakeKubernetes:
 def unpack_format(data_format, folder, only=""):
     """Unpack an earlier release's stored data into `folder`. If `only` is set, unpack only paths with that prefix."""
     with tarfile.open(_FORMATS / f"{data_format}.tar.xz") as archive:
-        # tarfile has extraction filters only since Python 3.11.4, and Debian 12 has 3.11.2.
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)
         archive.extractall(folder, [entry for entry in archive if entry.name.startswith(only)])
 
 

@@ -94,7 +94,7 @@ IncrementId = bytes | PendingIncrement  # increments with the same key are one i
 class Call:
     """A call on its way to etcd, or to another replica."""
 
-    process: "Process"
+    process: Process
     kind: str  # transact, read, send or pause
     perform: Callable[[], Any]
     answer: tuple[Any, Exception | None] | None = None
@@ -104,7 +104,7 @@ class Call:
 class Process:
     """One task of a replica, running in a greenlet, and the call that the task is waiting for."""
 
-    def __init__(self, world: "World", replica: "Replica", name: str, run: Callable[[], None]) -> None:
+    def __init__(self, world: World, replica: Replica, name: str, run: Callable[[], None]) -> None:
         self.replica = replica
         self.name = name
         self.call: Call | None = None
@@ -149,7 +149,7 @@ METRICS = Metrics()
 class Replica:
     """One replica, built like the one in `counter.replica`, but without threads."""
 
-    def __init__(self, world: "World") -> None:
+    def __init__(self, world: World) -> None:
         self.world = world
         self.processes: dict[str, Process] = {}
         self.is_alive = self.is_awake = True

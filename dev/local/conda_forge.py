@@ -2,16 +2,11 @@
 
 `conda_forge.json` pins each package with its hash, so neither conda nor a solver is needed. Packages are only unpacked:
 their dependencies are not installed, and conda's prefix placeholders in their files are not replaced. Programs written
-in Go need neither step.
-
-`make run` may need a program while Python's packages are being installed, so this module uses the standard library
-only.
+in Go need neither step, and Python gets its libraries from Debian.
 """
 
 import hashlib
-import importlib.util
 import json
-import os
 import platform
 import sys
 import zipfile
@@ -26,9 +21,6 @@ from tools.folders import cache_root
 
 CHANNEL = "https://conda.anaconda.org/conda-forge/linux-64"
 PINS = Path(__file__).with_suffix(".json")
-
-# Packages are compressed with Zstandard. This is a backport of the Zstandard support that Python 3.14 added.
-ZSTD_FROM_PYPI = "backports.zstd==1.9.0"
 
 
 @dataclass(frozen=True)
@@ -68,7 +60,8 @@ def install(packages: Sequence[str], progress: Callable[[str], None]) -> Path:
             with files.staging_folder(target) as staging:
                 archives = [_download_archive(name, staging, progress) for name in packages]
                 progress("unpacking")
-                _unpack(archives, staging / "files")
+                for archive in archives:
+                    run([sys.executable, "-I", "-m", "tarfile", "--extract", archive, staging / "files"])
                 (staging / "files").rename(target)
     return target / "bin"
 
@@ -80,17 +73,3 @@ def _download_archive(name: str, folder: Path, progress: Callable[[str], None]) 
     # The format: https://docs.conda.io/projects/conda-build/en/stable/resources/package-spec.html
     with zipfile.ZipFile(download(f"{CHANNEL}/{stem}.conda", pin.sha256, folder, progress)) as package:
         return Path(package.extract(f"pkg-{stem}.tar.zst", folder))
-
-
-def _unpack(archives: Sequence[Path], target: Path) -> None:
-    """Unpack tar archives into the target. If Python lacks Zstandard support, first install the backport next to it."""
-    module = "tarfile" if sys.version_info >= (3, 14) else "backports.zstd.tarfile"
-    packages = target.with_name("python")
-    if module != "tarfile" and not (
-        importlib.util.find_spec("backports") and importlib.util.find_spec("backports.zstd")
-    ):
-        options = ["--no-user", "--only-binary=:all:", f"--target={packages}"]
-        run([sys.executable, "-I", "-m", "pip", "install", *options, ZSTD_FROM_PYPI])
-    for archive in archives:
-        command: list[str | Path] = [sys.executable, "-P", "-m", module, "--filter=data", "--extract", archive, target]
-        run(command, env={**os.environ, "PYTHONPATH": str(packages)})

@@ -3,28 +3,18 @@
 import hashlib
 import io
 import json
-import os
-import re
 import subprocess
-import sys
+import tarfile
 import zipfile
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 
 from ha_counter.errors import CommandError
+from local import conda_forge
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.ports import unused_port
-from tools import conda_forge
 from tools.folders import cache_root
-
-if sys.version_info >= (3, 14):
-    import tarfile
-else:
-    from backports.zstd import tarfile
-
-ROOT = Path(__file__).parents[2]
 
 
 @pytest.fixture
@@ -38,7 +28,7 @@ def channel(monkeypatch, tmp_path):
 
 @pytest.fixture
 def publish(channel):
-    """Return a function that publishes and pins a package. Like Go's package, it has a program and a symlink."""
+    """Return a function that publishes and pins a package. It has a program and a symlink."""
     pins = {}
 
     def publish(name, text="hello", path="libexec/{name}"):
@@ -130,29 +120,3 @@ def test_file_outside_of_the_folder_is_refused(publish):
         install(publish("server", path="../../outside"))
 
     assert not (cache_root() / "outside").exists()
-
-
-@pytest.mark.skipif(sys.version_info >= (3, 14), reason="Python has Zstandard itself")
-def test_standard_library_and_pip_are_enough(publish, channel, tmp_path):
-    """pip gets the installed `backports.zstd` as a wheel, so that this test needs no package index."""
-    from importlib.metadata import distribution
-
-    installed = distribution("backports.zstd")
-    tag = re.search(r"Tag: (\S+)", installed.read_text("WHEEL"))[1]
-    with zipfile.ZipFile(tmp_path / f"backports_zstd-{installed.version}-{tag}.whl", "w") as wheel:
-        for file in installed.files:
-            wheel.write(file.locate(), file)
-    program = f"""
-from tools import conda_forge
-conda_forge.PINS = conda_forge.Path({str(conda_forge.PINS)!r})
-conda_forge.CHANNEL = {channel.url!r}
-conda_forge.ZSTD_FROM_PYPI = "backports.zstd"
-conda_forge.install([{publish("go")!r}], print)
-"""
-    # `-S` hides the installed packages, and with them the path to the checkout.
-    variables = {"PYTHONPATH": f"{ROOT}:{ROOT}/app:{ROOT}/infra", "PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(tmp_path)}
-
-    subprocess.run([sys.executable, "-S", "-c", program], env=os.environ | variables, check=True)
-
-    [folder] = cached_folders()
-    assert output_of(folder / "bin/go") == "hello"
