@@ -53,9 +53,6 @@ class BaseParser(HTTPRequestParser):  # type: ignore[misc]
                 self.parse_header(_HOST_LINE.sub(b"\r\nHost: localhost", header_plus))
             else:
                 raise
-        # waitress would hide each header that Connection names from the app, even an Idempotency-Key.
-        if "CONNECTION" in self.headers:
-            self.headers["CONNECTION"] = "close" if self.connection_close else "keep-alive"
 
     def tolerates_host(self, _host: str, /) -> bool:
         """Return whether to accept an invalid Host, such as the `:80` of an nginx without a name. No app reads it."""
