@@ -47,6 +47,7 @@ class SQLite:
         """Return the number of steps in SQLite's virtual machine, which takes at least one for each row."""
         steps = []
         with closing(sqlite3.connect("shop.db")) as database:  # it rolls back
+            database.execute("SELECT 1 FROM orders LIMIT 0")  # loads the schema and the statistics, which takes steps
             database.set_progress_handler(lambda: steps.append(1), 1)
             database.execute(statement, values).fetchall()
         return len(steps)
