@@ -186,7 +186,7 @@ def test_up_fails_if_cluster_lacks_the_counter(new_stack, kubeconfig):
 
 # A user's own unit test of the component.
 TEST_WITH_MOCKS = """
-import json, sys
+import asyncio, json, sys
 import pulumi
 from ha_counter import HaCounter
 
@@ -197,6 +197,7 @@ class Mocks(pulumi.runtime.Mocks):
     def call(self, args):
         return {}
 
+asyncio.set_event_loop(asyncio.new_event_loop())  # set_mocks needs a loop, but creates none
 pulumi.runtime.set_mocks(Mocks(), preview=False)
 pulumi.runtime.test(lambda: HaCounter("counter", json.loads(sys.argv[1])).namespace.apply(print))()
 """
