@@ -2,6 +2,7 @@ import json
 import re
 import subprocess
 import sys
+from compression import zstd
 
 import pytest
 
@@ -9,7 +10,7 @@ from controller.facts import PREVIOUS_ETCD
 from local import conda_forge
 from local.cluster.images import dockerfile_image
 from local.conda_forge import Pin
-from maintenance.patches import conda_packages, upgraded_go_mod, zstd
+from maintenance.patches import conda_packages, upgraded_go_mod
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.members.healing.scenarios import PREVIOUS_ETCD_MODULE
 
