@@ -125,7 +125,7 @@ def counting(system, title, *, may_fail=False):
     assert may_fail or not failures, failures
 
 
-PREVIOUS_RELEASE = "e30bce59"  # 1.9.1
+PREVIOUS_RELEASE = "feec8b0b"  # 2.0.0
 
 
 CONNECT = """
