@@ -73,7 +73,7 @@ RUN printf '#!/bin/sh\nNO_PROXY="*" no_proxy="*" exec /usr/local/libexec/etcdctl
 # Copy only the modules of `etcd` and `service` that a member needs. They depend only on the standard library.
 COPY --chown=65532:65532 app/etcd/__init__.py app/etcd/errors.py app/etcd/keys.py ./etcd/
 COPY --chown=65532:65532 app/service/__init__.py app/service/environment.py app/service/epochs.py \
-    app/service/files.py app/service/tls.py app/service/versions.py app/service/web.py ./service/
+    app/service/files.py app/service/holds.py app/service/tls.py app/service/versions.py app/service/web.py ./service/
 COPY --chown=65532:65532 app/member ./member
 RUN ["python", "-c", "import member.__main__, member.pre_stop"]
 USER 65532:65532

@@ -30,7 +30,7 @@ def main() -> int:
     new_parser("controller", __doc__, Settings).parse_args()
     try:
         config = parse_environment(Settings, os.environ)
-        kubernetes = KubernetesApi(config.namespace)
+        kubernetes = KubernetesApi(config.namespace, config.first_record_uid)
     except (SettingsError, UnavailableError) as error:
         print(error, file=sys.stderr)
         return 2 if isinstance(error, SettingsError) else 1

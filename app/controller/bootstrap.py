@@ -403,6 +403,7 @@ def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: 
         bump=revision_bump(epoch, source.data.epoch) if source.name else 0,
         back=situation.request is not None and situation.request.back,
         merge=situation.is_merge,
+        is_first=record.is_first_deployment and not source.name and situation.request is None,
     )
     new_record = replace(
         record,

@@ -2,6 +2,7 @@
 
 import ssl
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from typing import Any
 
 from kubernetes import client, config
@@ -48,13 +49,14 @@ class UnavailableError(Exception):
 class KubernetesApi:
     """The Kubernetes calls that the controller needs. Not thread-safe. Every method may raise UnavailableError."""
 
-    def __init__(self, namespace: str) -> None:
+    def __init__(self, namespace: str, first_record_uid: str = "") -> None:
         """Raises UnavailableError if this process has no service account, which only pods have."""
         try:
             config.load_incluster_config()
         except config.ConfigException as error:
             raise UnavailableError(f"the pod has no Kubernetes service account: {error}") from error
         self.namespace = namespace
+        self._first_record_uid = first_record_uid
         # By default, the client retries a failed call, which can then take up to four times the timeout.
         configuration = client.Configuration.get_default_copy()
         configuration.retries = 0
@@ -73,7 +75,8 @@ class KubernetesApi:
     def read_record(self) -> tuple[Record, Any]:
         """Return the record, and the ConfigMap that contains it. Also raises RecordError."""
         config_map = self._read_required(self._core.read_namespaced_config_map, _RECORD_NAME)
-        return parse_record(config_map.data or {}), config_map
+        is_first = config_map.metadata.uid == self._first_record_uid
+        return replace(parse_record(config_map.data or {}), is_first_of_stack=is_first), config_map
 
     def write_record(self, record: Record, config_map: Any, writer: str) -> bool:  # noqa: ANN401  # the client has no types
         """Write the record, unless the ConfigMap has changed since it was read. Returns whether the write succeeded.

@@ -78,6 +78,14 @@ class Record:
     # must have been restored from a copy.
     claim_uids: Mapping[int, str] = field(default_factory=dict)
     divergence: Divergence = Divergence()  # kept until the alarm is cleared, or a later epoch has a quorum
+    # Whether the stack is known to have had no record before this one. It is not stored, but follows from the
+    # ConfigMap's UID.
+    is_first_of_stack: bool = False
+
+    @property
+    def is_first_deployment(self) -> bool:
+        """Whether nothing can have been counted yet. `size` is 0 until an epoch has had a quorum."""
+        return self.is_first_of_stack and not self.size
 
     @property
     def open_request(self) -> ManualRequest | None:

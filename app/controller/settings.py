@@ -12,3 +12,10 @@ class Settings(program.ServerSettings):
     backup_url: str = variable(
         "BACKUP_URL", parse_url, "the backup service's URL, like https://etcd-backup:8080 (no backups if not set)", ""
     )
+    first_record_uid: str = variable(
+        "FIRST_RECORD_UID",
+        str,
+        "the UID of the stack's first ConfigMap etcd-cluster. With any other ConfigMap, a deployment that begins "
+        "empty is on hold (default: none)",
+        "",
+    )

@@ -28,7 +28,7 @@ _PREFIXES = (
     b"c/",
     b"o/",
 )
-_KEYS = (keys.AGES, keys.EPOCH, b"count-epoch")
+_KEYS = (keys.AGES, keys.EPOCH, keys.RESUMED, b"count-epoch")
 
 
 def set_up_users(auth: rpc.AuthStub) -> None:

@@ -6,6 +6,8 @@ from functools import cache
 
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, Info
 
+from service.holds import Hold
+
 _DURATION_BUCKETS = (0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5)
 _OUTCOMES = (
     "counted",
@@ -17,6 +19,7 @@ _OUTCOMES = (
     "other_by",
     "over_limit",
     "counter_deleted",
+    "on_hold",
 )
 _REFUSALS = ("no_token", "unknown_token", "not_allowed")
 _ALERTED_STATUSES = ("400", "401", "409", "422", "500")  # of increments, in monitoring/rules.yaml
@@ -112,6 +115,8 @@ class Metrics:
             label = "counted"
             if client:
                 self._increments_by_client[client].inc()
+        elif isinstance(outcome, Hold):
+            label = "on_hold"
         else:
             label = failure_label(outcome) if isinstance(outcome, Enum) else "over_limit"
         self._increments[label].inc()

@@ -28,6 +28,8 @@ from etcd import keys
 from etcd.client import EtcdClient
 from etcd.endpoints import url_host
 from etcd.errors import EtcdError, EtcdUnavailableError
+from service.advice import add_flags
+from service.holds import Hold
 
 _log = logging.getLogger(__name__)
 
@@ -75,7 +77,8 @@ class Replica:
         )
         self._address = f"{url_host(settings.pod_ip)}:{self._peer_server.server_address[1]}"
         self._peer_client = PeerClient(settings.identity)
-        self._epoch_joiner = EpochJoiner(etcd, f"{self._address}/{settings.pod}/{settings.node}")
+        owner = f"{self._address}/{settings.pod}/{settings.node}"
+        self._epoch_joiner = EpochJoiner(etcd, owner, holds_after_loss=settings.holds_after_loss)
         self._counting_loop = CountingLoop(
             self._epoch_joiner, self._inbox, self._send_to_committer, self._wait_before_retry, metrics
         )
@@ -92,6 +95,16 @@ class Replica:
         self._last_step_at = -math.inf  # when the counting loop last finished a step without an error
         metrics.add_gauge("counter_epoch", "The count epoch, or 0 if it is not known yet.", lambda: self.count_epoch)
         metrics.add_gauge("counter_shard_owned", "Whether this replica can count: 1 or 0.", lambda: self.can_count)
+        metrics.add_gauge(
+            "counter_on_hold",
+            "Whether counting is on hold: 1 or 0, or NaN if that is not known yet.",
+            lambda: self.hold is not None if self.epoch_state.acceptance else math.nan,
+        )
+        metrics.add_gauge(
+            "counter_holds_after_loss",
+            "Whether a new count epoch puts counting on hold: 1 or 0.",
+            lambda: settings.holds_after_loss,
+        )
         metrics.add_gauge(
             "counter_waiting_increments", "Increments that are waiting for a batch.", lambda: len(self._inbox)
         )
@@ -116,13 +129,22 @@ class Replica:
         return self.epoch_state.epoch.count_epoch
 
     @property
+    def hold(self) -> Hold | None:
+        """The hold as this replica last read it, or None if counting was not on hold."""
+        return self._epoch_joiner.hold
+
+    def advice_on_hold(self) -> str:
+        """Return why counting is on hold and what an operator has to do, or "" if it is not on hold."""
+        return add_flags(hold.advice(), {"--namespace": self._settings.namespace}) if (hold := self.hold) else ""
+
+    @property
     def has_receipt(self) -> bool:
         """Whether this replica has a receipt. Without one, it can't count."""
         return self._counting_loop.receipt is not None
 
     @property
     def can_count(self) -> bool:
-        """Whether an increment would be counted now.
+        """Whether an increment would be counted now, unless counting is on hold.
 
         A replica keeps its receipt while etcd has no quorum. But each step of the counting loop needs a quorum, and
         even an idle replica makes one step per second.
@@ -142,22 +164,25 @@ class Replica:
         limit: int | None = None,
         above: int = 0,
         client: str = "",
+        *,
+        is_raise: bool = False,
     ) -> PendingIncrement:
         """Start an increment: add `by` to the larger of the counter's total and `above`, unless that exceeds `limit`.
 
         The outcome is available within the client timeout. An increment with an idempotency key is counted only once,
         and each retry gets the same value. So a retry with the same key is safe after any outcome. `client` is the
-        client's name, or "" without tokens.
+        client's name, or "" without tokens. On hold, only an increment with `is_raise` is counted.
         """
         result_key = None if key is None else keys.result_key(name, key)
         increment = PendingIncrement(name, by, result_key, limit, above)
+        increment.is_raise = is_raise
         state = self.epoch_state
         result = state.result(result_key) if result_key is not None and self.has_receipt else None
         total = state.total_of(name).value
         increment.may_need_room = result is None and (result_key is not None or not total)
         # Answer a retry from memory, unless the key's value is above the counter's total. In that case, either the
         # counter was deleted or this replica lags, and only etcd can tell which.
-        if result is not None and keys.first_number(result) <= total:
+        if result is not None and keys.first_number(result) <= total and not self.hold:
             increment.settle_retry(outcome_from_result(result, by, total))
             return increment
         self._deadlines.append((time.monotonic() + self._timeout, increment))
@@ -248,7 +273,7 @@ class Replica:
             if (receipt := self._counting_loop.receipt) is not None:
                 return read(self.epoch_state, receipt.key, queries)
         except ReceiptLostError:
-            pass
+            self._inbox.wake()  # an idle counting thread would replace the receipt up to a second later
         raise EtcdUnavailableError("this replica has no receipt")
 
     def _keep_receipt(self) -> None:

@@ -41,7 +41,7 @@ class Settings(EtcdSettings):
     loopback_port: int = variable(
         "LOOPBACK_PORT",
         whole_number(0, 65535),
-        "a TCP port on 127.0.0.1 that serves /status, /fetch and /raise without a token (default: none)",
+        "a TCP port on 127.0.0.1 that serves /status, /fetch, /raise and /hold without a token (default: none)",
         "0",
     )
     controller_status_url: str = variable(
@@ -73,4 +73,10 @@ class Settings(EtcdSettings):
         parse_boolean,
         "true to reject increments without an Idempotency-Key, or false (default: false)",
         "false",
+    )
+    holds_after_loss: bool = variable(
+        "HOLD_AFTER_LOSS",
+        parse_boolean,
+        "false to keep counting in a count epoch that no operator has accepted, or true (default: true)",
+        "true",
     )

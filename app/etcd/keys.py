@@ -7,6 +7,7 @@
 | `kHASH`      | a result: the value that an Idempotency-Key got, and its `by` unless that is 1; `?` if it is unknown |
 | `ages`       | how old revisions are, see `counter/protocol/expiry.py`                                              |
 | `epoch`      | which epoch this is, see `service/epochs.py`                                                         |
+| `resumed`    | whether counting is on hold, see `service/holds.py`                                                  |
 | `v/ID`       | what a replica knew when it merged its values, during a recovery                                     |
 
 No ID is used twice. HASH is the hash of an Idempotency-Key and its counter's name.
@@ -24,6 +25,7 @@ RESULT_PREFIX = b"k"
 VIEW_PREFIX = b"v/"
 AGES = b"ages"
 EPOCH = b"epoch"
+RESUMED = b"resumed"
 
 # The name of a counter. `.` and `..` are not allowed, because clients resolve such paths before they send them.
 NAME_PATTERN = re.compile(r"(?!\.\.?$)[A-Za-z0-9._~-]{1,100}")
@@ -33,7 +35,7 @@ NAME_RULE = "1 to 100 letters of ASCII, digits, '.', '_', '~' or '-', and not '.
 # Number.MAX_SAFE_INTEGER.
 MAX_ABOVE = 9 * 10**15
 
-# The key range that replicas watch. It covers results, totals, views and receipts.
+# The key range that replicas watch. It covers results, totals, `resumed`, views and receipts.
 WATCHED_RANGE = (b"k", b"x")
 
 # The hash length, in bytes. With its prefix, an etcd key is then 16 bytes long. For a 17-byte key, Go would allocate 8

@@ -80,6 +80,7 @@ class Begin:
     bump: int  # added to the restored revision, so that no revision is used twice
     back: bool = False  # whether to roll the count back to the initial data, even if replicas know larger totals
     merge: bool = False  # whether each counter continues from its total in the bucket, if that is larger
+    is_first: bool = False  # whether this is the empty epoch of a first deployment, which alone begins without a hold
 
 
 OWN_DATA = "here"

@@ -22,9 +22,11 @@ from member.settings import MemberSettings
 from member.standalone_etcd import DataOperationError, StandaloneEtcd, run, run_standalone
 from service import web
 from service.epochs import FIRST_EPOCH, Epoch, View, count_epoch_of_format_1, new_count_epoch, parse_epoch
+from service.holds import Acceptance, HoldReason
 
 # The standalone etcd's JSON API takes keys as text.
 _TOTALS, _RECEIPTS, _VIEWS = keys.TOTAL_PREFIX.decode(), keys.RECEIPT_PREFIX.decode(), keys.VIEW_PREFIX.decode()
+_RESUMED = keys.RESUMED.decode()
 
 # Read timeout for downloads from the backup service, in seconds. Before the service sends the first bytes, it reads the
 # whole file, which may be 8 GiB in size and on a slow network share.
@@ -131,7 +133,7 @@ def merge_totals(etcd: StandaloneEtcd, totals: dict[str, int | None]) -> None:
 
 
 def write_epoch(etcd: StandaloneEtcd, order: Begin, last_counted: int) -> None:
-    """Write the key `epoch` for a new epoch, and delete receipts and views.
+    """Write the key `epoch` for a new epoch, create the key `resumed` if it is missing, and delete receipts and views.
 
     `last_counted` is the revision up to which the data contains all increments.
     """
@@ -148,7 +150,11 @@ def write_epoch(etcd: StandaloneEtcd, order: Begin, last_counted: int) -> None:
         receipts = frozenset(pair.key.decode() for pair in etcd.read_prefix(_RECEIPTS))
         view = View(order.data_epoch, at=last_counted, living=receipts)
         epoch = Epoch(order.epoch, count_epoch or new_count_epoch(), view)  # start a count epoch if none is known
-    etcd.write({"epoch": epoch.encode().decode()}, deleted_prefixes=[_RECEIPTS, _VIEWS])
+    puts = {"epoch": epoch.encode().decode()}
+    if not order.is_first and not etcd.read(_RESUMED):
+        # Accept only the data's own count epoch, so that any new one puts counting on hold.
+        puts[_RESUMED] = Acceptance(0, count_epoch, None if order.source else HoldReason.EMPTY).encode().decode()
+    etcd.write(puts, deleted_prefixes=[_RECEIPTS, _VIEWS])
 
 
 def _read_epoch(etcd: StandaloneEtcd) -> Epoch | None:

@@ -57,7 +57,7 @@ def create_app(dependencies: Dependencies) -> TwoStepApp:
         "/counters": Counters(replica, clients),
         "/fetch": fetch,
         "/fetch/{name}": fetch,
-        "/healthz": Healthz(dependencies.count_members, node_and_pod, dependencies.is_stopping),
+        "/healthz": Healthz(dependencies.count_members, node_and_pod, dependencies.is_stopping, replica.advice_on_hold),
         "/increment": increment,
         "/increment/{name}": increment,
         "/openapi.json": FunctionResource(lambda: openapi_document),

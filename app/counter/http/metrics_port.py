@@ -18,7 +18,12 @@ def resources(
     dependencies: Dependencies, versions: Mapping[str, str], is_hanging: Callable[[], bool]
 ) -> dict[str, object]:
     """Return the Falcon resources by path. `is_hanging` returns whether the event loop for clients hangs."""
-    healthz = Healthz(dependencies.count_members, dependencies.node_and_pod, dependencies.is_stopping)
+    healthz = Healthz(
+        dependencies.count_members,
+        dependencies.node_and_pod,
+        dependencies.is_stopping,
+        dependencies.replica.advice_on_hold,
+    )
 
     def livez() -> bytes:
         """Fail only if the event loop hangs. An etcd outage is no reason to fail, because a restart would not help."""

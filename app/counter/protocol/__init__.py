@@ -8,5 +8,6 @@ an etcd key that belongs to the replica, its *receipt*. For a request with an Id
 That is the *result*, which a retry gets.
 
 If etcd loses its data, it is restored from a backup as a new cluster, which begins a new *epoch*. The replicas then
-write back the totals that they remember (`recovery`).
+write back the totals that they remember (`recovery`). If increments may be lost anyway, counting is on hold until an
+operator resumes it (`holding`).
 """

@@ -36,6 +36,7 @@ from counter.protocol.queries import read_totals, total_query
 from counter.protocol.write_back import write_back_totals
 from etcd import keys
 from etcd.errors import EtcdError, EtcdRefusedError
+from service.holds import Hold
 
 _log = logging.getLogger(__name__)
 
@@ -80,16 +81,24 @@ class CountingLoop:
                 return
             if self._joiner.epoch_state.lowered_totals:
                 write_back_totals(self._joiner.epoch_state, self.receipt)
-            if len(self._inbox):
+            has_work = len(self._inbox) > 0
+            # On hold, no commit would notice that an operator has resumed counting, which deletes the receipt.
+            if self._joiner.hold or not has_work:
+                self._check_receipt(self.receipt)
+            if has_work:
                 self._count(self.receipt)
-            elif not self._joiner.epoch_state.cluster.read(RangeRequest(key=self.receipt.key.encode())).kvs:
-                raise ReceiptLostError
         except ReceiptLostError:
             self.receipt = None
+
+    def _check_receipt(self, receipt: OwnReceipt) -> None:
+        if not self._joiner.epoch_state.cluster.read(RangeRequest(key=receipt.key.encode())).kvs:
+            raise ReceiptLostError
 
     def _count(self, receipt: OwnReceipt) -> None:
         """Count everything in the inbox: this replica's increments, and other replicas' batches."""
         increments = [] if self._inbox.has_displaced_batches else self._inbox.take_increments()
+        if hold := self._joiner.hold:
+            increments = _refuse_on_hold(increments, hold)
         if increments and self._batches_to_check:
             increments = self._check_batch(increments, receipt)
         if not increments:
@@ -274,6 +283,14 @@ class CountingLoop:
             if increment.result_key is None:
                 increment.settle(IncrementFailure.UNKNOWN)
         self._inbox.put_back(increment for increment in increments if increment.result_key is not None)
+
+
+def _refuse_on_hold(increments: Sequence[PendingIncrement], hold: Hold) -> list[PendingIncrement]:
+    """Settle the clients' increments, and return those with which an operator raises counters."""
+    for increment in increments:
+        if not increment.is_raise:
+            increment.settle(hold)
+    return [increment for increment in increments if increment.is_raise]
 
 
 def _batch_of(increments: Sequence[PendingIncrement], receipt: OwnReceipt) -> Batch:

@@ -22,6 +22,7 @@ from counter.protocol.cluster import Cluster, ReceiptLostError
 from etcd import keys
 from etcd.watch import Revision
 from service.epochs import Epoch
+from service.holds import Acceptance, parse_acceptance
 
 # The maximum number of results in memory, which take 10 MB. If etcd loses all its data, only the results that the
 # restored data lack are needed. Usually, those cover less than a second.
@@ -67,6 +68,7 @@ class EpochState:
         invalid_totals: The counters whose totals were overwritten with invalid values. They can't be incremented.
         lowered_totals: The counters for which etcd may have a smaller total than `totals` has.
         own_receipts: The keys of the receipts that this replica has had, or has requested.
+        acceptance: The newest value of the etcd key `resumed`, or None if this replica has never had a receipt.
         is_closed: Whether the epoch is over.
     """
 
@@ -80,6 +82,7 @@ class EpochState:
     invalid_totals: set[str] = field(default_factory=set)
     lowered_totals: set[str] = field(default_factory=set)
     own_receipts: set[str] = field(default_factory=set)
+    acceptance: Acceptance | None = None
     is_closed: bool = False
     _lock: threading.Lock = field(default_factory=threading.Lock, repr=False)
 
@@ -112,6 +115,13 @@ class EpochState:
                         self._update_total(name, total)
                 for key, result in results.items():
                     self._update_result(key, result, revision)
+
+    def update_acceptance(self, acceptance: Acceptance) -> None:
+        """Remember a value of the etcd key `resumed`. Raises ReceiptLostError if the epoch is over."""
+        with self._lock:
+            if self.is_closed:
+                raise ReceiptLostError
+            self._update_acceptance(acceptance)
 
     def reset(self, revision: int, pairs: Iterable[KeyValue]) -> None:
         """Replace the state with `pairs`, which are all totals and receipts at `revision`, but keep newer entries."""
@@ -181,6 +191,12 @@ class EpochState:
         elif key.startswith(keys.RECEIPT_PREFIX):
             with suppress(ValueError):
                 self.receipts[key.decode()] = Receipt(int(pair.create_revision), receipts.counted_in(pair.value))
+        elif key == keys.RESUMED:
+            self._update_acceptance(parse_acceptance(pair.value))
+
+    def _update_acceptance(self, new: Acceptance) -> None:
+        if self.acceptance is None or new.decided_at >= self.acceptance.decided_at:
+            self.acceptance = new
 
     def _update_total(self, name: str, new: Total) -> None:
         known = self.total_of(name)

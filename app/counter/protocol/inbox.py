@@ -19,6 +19,7 @@ from counter.protocol.commit import (
     Increment,
     ValueOrOverLimit,
 )
+from service.holds import Hold
 
 
 class IncrementFailure(Enum):
@@ -35,7 +36,7 @@ class IncrementFailure(Enum):
 
 # The increment's value, or the reason why there is none. The value of an increment that reserves several numbers is the
 # last of them.
-IncrementOutcome = ValueOrOverLimit | IncrementFailure
+IncrementOutcome = ValueOrOverLimit | IncrementFailure | Hold
 
 
 class PendingIncrement(Increment):
@@ -46,19 +47,20 @@ class PendingIncrement(Increment):
 
     Attributes:
         is_in_doubt: Whether it can no longer be determined if the increment was counted.
+        is_raise: Whether an operator raises a counter with it. Such an increment is counted even on hold.
         is_replayed: Whether the outcome is known to be that of an earlier request with the same key.
         may_need_room: Whether its idempotency key or its counter was new to this replica, so that it may use up
             capacity.
         outcome: The outcome, or None if the increment is not settled yet.
     """
 
-    __slots__ = ("_callbacks", "_lock", "is_in_doubt", "is_replayed", "may_need_room", "outcome")
+    __slots__ = ("_callbacks", "_lock", "is_in_doubt", "is_raise", "is_replayed", "may_need_room", "outcome")
 
     def __init__(
         self, name: str = "", by: int = 1, result_key: bytes | None = None, limit: int | None = None, above: int = 0
     ) -> None:
         super().__init__(name, by, result_key, limit, above)
-        self.is_in_doubt = self.is_replayed = self.may_need_room = False
+        self.is_in_doubt = self.is_raise = self.is_replayed = self.may_need_room = False
         self.outcome: IncrementOutcome | None = None
         self._lock = threading.Lock()
         self._callbacks: list[Callable[[PendingIncrement], object]] = []

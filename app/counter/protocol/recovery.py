@@ -5,8 +5,8 @@ total unless etcd's is larger. Totals only grow, so the largest one, 13, is the 
 are written after the totals, so that none exists without the total that includes its increment.
 
 Finally, each replica writes its *view*: up to which revision it had followed the lost data, and which replicas were
-running then. If one of those has not taken part, it may have returned 14. Clients then get a new `X-Count-Epoch`, which
-warns them of duplicates. `docs/internals.md` has all rules.
+running then. If one of those has not taken part, it may have returned 14. A new count epoch then begins, which
+puts counting on hold. `docs/internals.md` has all rules.
 """
 
 import itertools
@@ -46,7 +46,7 @@ class Recovery:
     """
 
     def __init__(self, cluster: Cluster, epoch: Epoch, restored: View, state: EpochState) -> None:
-        """`restored` is the view of the restored data. `state` is this replica's state from the previous epoch."""
+        """`restored` is the view of the restored data. `state` is this replica's closed state of the last epoch."""
         self.cluster = cluster
         self.has_merged = False
         self._epoch = epoch
@@ -77,7 +77,6 @@ class Recovery:
         might never finish.
         """
         state = self._state
-        state.close()
         if not can_know_more(state.epoch, self._restored):
             return
         view_key = keys.VIEW_PREFIX + uuid.uuid4().hex.encode()
@@ -135,7 +134,7 @@ class Recovery:
             elif is_complete:
                 _log.warning("count recovered: no value is missing")
             else:
-                _log.warning("count recovered: the last increments may be lost, so duplicate values are possible")
+                _log.warning("count recovered: the last increments may be lost, so a new count epoch has begun")
 
     def _write(self, compare: Sequence[Compare], operations: Sequence[RequestOp]) -> bool:
         """Write if the recovery is still in progress and the comparisons hold. Returns whether the write happened."""

@@ -83,7 +83,9 @@ class StatusReader:
         certificates |= {"the controller": _deadlines_in(controller), "the backup service": _deadlines_in(backup)}
         log_folder = self._settings.log_folder
         local_member = "{0.host}:{0.port}".format(self._settings.etcd_endpoints[0]) if log_folder else ""
+        hold = self._replica.hold
         troubles = [
+            *([hold.advice()] if hold else ()),
             *self._certificate_problems(certificates),
             *problems.of_replica(
                 can_count=self._replica.can_count, has_read_count=totals is not None, log_folder=log_folder
@@ -98,6 +100,7 @@ class StatusReader:
         status = {
             "count": None if totals is None else totals[query].get("", 0),
             "epoch": self._replica.count_epoch or None,
+            "hold": hold and asdict(hold),
             "troubles": [add_flags(text, {"--namespace": self._settings.namespace}) for text in troubles],
             "rates": self._history.rates(time.monotonic()),
             "room_used": round(self._replica.room.used_share, 3),

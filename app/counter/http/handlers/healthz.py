@@ -10,15 +10,24 @@ from counter.http.two_step_app import TwoStepResource, Work
 
 
 class Healthz(TwoStepResource):
-    """The health check. It fails if etcd has no reachable quorum, or if the replica is stopping. It needs no token."""
+    """The health check. It fails if etcd has no reachable quorum, or if the replica is stopping. It needs no token.
+
+    It succeeds on hold, so that clients still reach the replica, and learn why nothing is counted. The body then has
+    the field `hold`, from which `pulumi up` takes its warning.
+    """
 
     def __init__(
-        self, count_members: Callable[[], Work], node_and_pod: Mapping[str, str], is_stopping: Callable[[], bool]
+        self,
+        count_members: Callable[[], Work],
+        node_and_pod: Mapping[str, str],
+        is_stopping: Callable[[], bool],
+        advice_on_hold: Callable[[], str],
     ) -> None:
         self._count_members = count_members
         self._is_stopping = is_stopping
+        self._advice_on_hold = advice_on_hold
         # Cache the body, because the member count seldom changes, and encoding takes a tenth of the response time.
-        self._body_for = cache(lambda members: json_body(f"etcd members = {members}", **node_and_pod))
+        self._body_for = cache(lambda members, **more: json_body(f"etcd members = {members}", **node_and_pod, **more))
 
     def begin(self, _environ: Environ) -> Work:
         return self._count_members()
@@ -37,4 +46,4 @@ class Healthz(TwoStepResource):
         count: int = result(member_count)
         if self._is_stopping():
             raise falcon.HTTPServiceUnavailable(description="This replica is about to stop.")
-        return self._body_for(count)
+        return self._body_for(count, hold=advice) if (advice := self._advice_on_hold()) else self._body_for(count)

@@ -13,6 +13,7 @@ from counter.protocol.commit import OverLimit
 from counter.protocol.inbox import IncrementFailure, IncrementOutcome, PendingIncrement
 from counter.replica import Replica
 from etcd.keys import repair_hint
+from service.holds import Hold
 
 _log = logging.getLogger(__name__)
 
@@ -50,6 +51,8 @@ class Increment(TwoStepResource):
             raise _http_error(outcome, work.name, is_etcd_full=self._replica.is_etcd_full)
         if isinstance(outcome, OverLimit):
             raise OverLimitError(outcome.total, work)
+        if isinstance(outcome, Hold):
+            raise _on_hold_error(outcome, work)
         if work.is_replayed:
             response.set_header("Idempotent-Replayed", "true")
         if by := request.env[_BY]:
@@ -94,6 +97,14 @@ class OverLimitError(falcon.HTTPPreconditionFailed):
         step = f"{by} more than {above} (`above`)" if above > total else f"{by} more"
         super().__init__(description=f"not counted: the total is {total}, and {step} would exceed the limit {limit}.")
         self.extra_fields = {"total": total, "limit": limit}
+
+
+def _on_hold_error(hold: Hold, increment: PendingIncrement) -> falcon.HTTPError:
+    """Return the error for an increment on hold. With a key, an earlier attempt may have been counted."""
+    message = f"{hold.describe()}. Please try again when an operator has resumed it"
+    if increment.result_key is None:
+        return falcon.HTTPServiceUnavailable(description=f"{message}.")
+    return UnknownOutcomeError(falcon.HTTP_503, description=f"{message}, with the same Idempotency-Key.")
 
 
 def _http_error(outcome: IncrementFailure, name: str, *, is_etcd_full: bool) -> falcon.HTTPError:

@@ -28,7 +28,7 @@ class RaiseTotals:
             raise falcon.HTTPForbidden(description="A web page can't raise counters. Use `ha-counter raise`.")
         # Each increment either leads to exactly its number, or exceeds its limit. So it needs no idempotency key.
         increments = [
-            self._replica.increment(name, limit=number, above=number - 1, client=_CLIENT)
+            self._replica.increment(name, limit=number, above=number - 1, client=_CLIENT, is_raise=True)
             for name, number in _numbers_in(request.get_media()).items()
         ]
         raised, failures, is_unconfirmed = [], {}, False

@@ -1,0 +1,100 @@
+"""The etcd key `resumed`, which decides whether counting is on hold.
+
+Every loss of increments ends in a new count epoch (`epochs.py`). This key has the count epoch that an operator has
+accepted, so counting is on hold as soon as the two differ. The key is missing until the first restore or hold, and
+counting is not on hold then.
+
+Only this module parses or encodes the key's value:
+
+| value        | meaning                                                                               |
+| ------------ | ------------------------------------------------------------------------------------- |
+| `T C`        | replicas may count in count epoch C. An operator decided that at Unix time T, or 0    |
+| `T C manual` | an operator has put counting on hold at Unix time T. C was accepted before that       |
+| `0 0 empty`  | etcd began without data, and no count epoch is accepted yet                           |
+"""
+
+import time
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from enum import StrEnum
+from typing import Self
+
+
+class HoldReason(StrEnum):
+    LOSS = "loss"
+    EMPTY = "empty"
+    MANUAL = "manual"
+
+
+_CAUSES = {
+    HoldReason.LOSS: "increments may have been lost",
+    HoldReason.EMPTY: "the deployment began without data, and may have had a count before",
+    HoldReason.MANUAL: "an operator has stopped it",
+}
+
+
+@dataclass(frozen=True)
+class Hold:
+    """The state in which replicas refuse increments. `since` is a Unix time."""
+
+    since: int
+    reason: HoldReason
+
+    def describe(self) -> str:
+        """Return a sentence, without its period, that says since when and why counting is on hold."""
+        since = datetime.fromtimestamp(self.since, UTC)
+        return f"Counting is on hold since {since:%Y-%m-%d %H:%M:%S} UTC, because {_CAUSES[self.reason]}"
+
+    def advice(self) -> str:
+        """Return `describe`, and what an operator has to do."""
+        if self.reason is HoldReason.MANUAL:
+            return f"{self.describe()}. To continue, run `ha-counter resume`."
+        condition = "If it had one, raise" if self.reason is HoldReason.EMPTY else "Raise"
+        return (
+            f"{self.describe()}. {condition} the counters to the highest numbers that you have stored "
+            "(docs/recovery.md#raise-the-counters). Then run `ha-counter resume`."
+        )
+
+
+@dataclass(frozen=True)
+class Acceptance:
+    """The value of the key `resumed`.
+
+    Attributes:
+        decided_at: The Unix time of an operator's decision, or 0 if there was none. It grows with each decision, so
+            the replicas can tell whether restored data lack the last one.
+        count_epoch: The accepted count epoch.
+        reason: Why counting was put on hold, or None if only a new count epoch puts it on hold.
+    """
+
+    decided_at: int
+    count_epoch: int
+    reason: HoldReason | None = None
+
+    def hold_in(self, count_epoch: int, *, holds_after_loss: bool = True) -> Hold | None:
+        """Return the hold in this count epoch, or None if replicas may count."""
+        if holds_after_loss and count_epoch != self.count_epoch:
+            return Hold(count_epoch, HoldReason.EMPTY if self.reason is HoldReason.EMPTY else HoldReason.LOSS)
+        return Hold(self.decided_at, self.reason) if self.reason is HoldReason.MANUAL else None
+
+    def followed_by(self, count_epoch: int, reason: HoldReason | None) -> Self:
+        """Return a later decision, even if this machine's clock is behind."""
+        return type(self)(max(int(time.time()), self.decided_at + 1), count_epoch, reason)
+
+    def encode(self) -> bytes:
+        return f"{self.decided_at} {self.count_epoch} {self.reason or ''}".strip().encode()
+
+
+# Longer numbers are typing errors. As a time, they could not be shown as a date.
+_MAX_DIGITS = 11
+
+
+def parse_acceptance(value: bytes) -> Acceptance:
+    """Parse the key's value. An invalid value accepts no count epoch, so `ha-counter resume` repairs it."""
+    numbers, reason = value.split()[:2], b" ".join(value.split()[2:]).decode(errors="replace")
+    if len(numbers) < 2 or not all(word.isdigit() and len(word) <= _MAX_DIGITS for word in numbers):
+        return Acceptance(0, 0)
+    decided_at, count_epoch = map(int, numbers)
+    # A later release may know more reasons.
+    known_reason = HoldReason(reason) if reason in HoldReason else HoldReason.MANUAL
+    return Acceptance(decided_at, count_epoch, known_reason if reason else None)
