@@ -32,6 +32,12 @@ destroy: .venv/installed ## delete the counter, the count and all snapshots (YES
 down destroy:
 	@$(PYTHON) -m ops.stack $@ $(WHERE) $(ENGINES) $(AGREED)
 
+hold: .venv/installed ## put counting on hold, so that increments get 503
+	@$(HA_COUNTER) hold
+
+resume: .venv/installed ## resume counting after a hold (YES=1 skips the confirmation prompt)
+	@$(HA_COUNTER) resume $(AGREED)
+
 snapshot: .venv/installed ## take a snapshot of the data now
 	@$(HA_COUNTER) snapshot
 
@@ -153,7 +159,7 @@ LONG := $(if $(ALL),-m '')
 QUICK := $(or $(LONG),-m 'not slow and not long')
 AGREED := $(if $(filter 1 yes,$(YES)),--yes)
 
-.PHONY: help run up preview output rotate token status tour down destroy snapshot snapshots export restore replace-member move-member render sbom pulumi-cli lint unit members test slow e2e model chaos bench soak promtool golden graph pictures dashboard etcd outdated upgrade requirements
+.PHONY: help run up preview output rotate token status tour down destroy hold resume snapshot snapshots export restore replace-member move-member render sbom pulumi-cli lint unit members test slow e2e model chaos bench soak promtool golden graph pictures dashboard etcd outdated upgrade requirements
 
 # Delete a target whose recipe failed. For example, `python3 -m venv` leaves an incomplete .venv if Debian's package
 # python3-venv is missing.

@@ -204,6 +204,25 @@ def raise_(
         raise_counters(deployment, highest, yes)
 
 
+@main.command(epilog="Example: ha-counter hold --namespace orders")
+@_with_deployment(changes=True)
+def hold(deployment: Deployment) -> None:
+    """Put counting on hold. When the command returns, increments get 503 until you run `resume`."""
+    from cli.hold import hold
+
+    hold(deployment)
+
+
+@main.command(epilog="Example: ha-counter resume --namespace orders")
+@_yes
+@_with_deployment(changes=True)
+def resume(deployment: Deployment, yes: bool) -> None:
+    """Resume counting after a hold. Shows the first totals, and asks whether you have raised the counters."""
+    from cli.hold import resume
+
+    resume(deployment, yes)
+
+
 @main.command(epilog="Example: ha-counter snapshot --namespace orders")
 @_with_deployment(changes=True)
 def snapshot(deployment: Deployment) -> None:

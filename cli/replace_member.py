@@ -1,7 +1,7 @@
 """`replace-member`: replace a member whose node or volume is permanently lost, or that needs another volume."""
 
 from cli import healthy_member, placement
-from cli.deployed import cluster_record, losses
+from cli.deployed import cluster_record, holds
 from cli.deployment import Deployment
 from controller.record import WITHDRAW_COMMAND, ManualRequest, RequestKind
 from ha_counter.errors import CommandError
@@ -27,6 +27,7 @@ def replace(deployment: Deployment, member: int, yes: bool) -> None:
     else:
         _replace_lost(deployment, member, yes)
     placement.print_warning(deployment)
+    holds.print_advice(deployment)
 
 
 def _replace_healthy(deployment: Deployment, member: int, yes: bool) -> None:
@@ -46,7 +47,7 @@ def _replace_lost(deployment: Deployment, member: int, yes: bool) -> None:
         f"This replaces etcd-{member} in {deployment.location}, which is not ready, and deletes its pod and its volume "
         "claim. Do this only if its node or volume is permanently lost. If the other members have no quorum, a new "
         "epoch begins with the newest data that they or the backup service have, and data that only this member has "
-        f"are lost. {losses.RAISE_ADVICE}",
+        f"are lost. {holds.describe_loss(deployment)}",
         yes,
     )
     if _is_healthy(deployment, member):

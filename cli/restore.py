@@ -8,7 +8,7 @@ from typing import BinaryIO
 from backup import commands
 from backup.commands import Snapshot
 from cli import other_history
-from cli.deployed import cluster_record, losses, replicas, totals
+from cli.deployed import cluster_record, holds, losses, replicas, totals
 from cli.deployed.backup import backup_client
 from cli.deployed.totals import Totals
 from cli.deployment import Deployment
@@ -87,6 +87,7 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
             f"interrupted, but the restore continues; to wait for it, run `{deployment.command('restore')}`"
         ) from None
     print(f"restored: epoch {cluster_record.read(kube, namespace).epoch}\n{losses.describe_current(deployment)}")
+    holds.print_advice(deployment)
     if not has_replicas:
         print("there were no replicas: run `pulumi up`, unless it is still running", file=sys.stderr)
 
@@ -99,7 +100,7 @@ def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> Man
         return ManualRequest("", RequestKind.CONTINUE)
     snapshot = None if choice.empty else _chosen_snapshot(deployment, choice)
     risk = other_history.describe_risk(deployment)
-    _warn_about_losses(risk)
+    _warn_about_losses(deployment, risk)
     is_back = _confirmed_answer(deployment, snapshot, choice, yes, is_backup_unknown=bool(risk)) == BACK
     if not is_back:
         _require_remembered_totals(deployment, snapshot, choice)
@@ -110,10 +111,10 @@ def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> Man
     return ManualRequest("", RequestKind.SNAPSHOT, snapshot["name"], back=is_back)
 
 
-def _warn_about_losses(risk: str) -> None:
+def _warn_about_losses(deployment: Deployment, risk: str) -> None:
     if risk:
         print(risk, file=sys.stderr)
-    print(losses.RAISE_ADVICE, file=sys.stderr)
+    print(holds.describe_loss(deployment), file=sys.stderr)
 
 
 def _chosen_snapshot(deployment: Deployment, choice: Choice) -> Snapshot:
@@ -138,7 +139,7 @@ def _chosen_snapshot(deployment: Deployment, choice: Choice) -> Snapshot:
 def _confirm_latest(deployment: Deployment, choice: Choice, yes: bool) -> None:
     if choice.count == BACK:
         raise CommandError("--count back: with latest, the count always continues; name another snapshot")
-    _warn_about_losses(other_history.describe_risk(deployment))
+    _warn_about_losses(deployment, other_history.describe_risk(deployment))
     if other_history.exists(deployment):
         other_history.confirm_merge(deployment, yes)
     elif not yes:

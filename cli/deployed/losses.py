@@ -10,11 +10,6 @@ from cli.deployment import Deployment
 # A prompt lists at most this many counters, followed by the number of remaining counters.
 MAX_LISTED = 10
 
-RAISE_ADVICE = (
-    "If increments are lost, clients get duplicates. In that case, keep clients away from this deployment until you "
-    "have raised its counters (docs/recovery.md#raise-the-counters)."
-)
-
 
 def describe_current(deployment: Deployment) -> str:
     """Return a table of a deployment's first counters and totals, with a note if some totals could not be read."""

@@ -9,11 +9,11 @@ from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Object
 from ha_counter.names import LOOPBACK_PORT
 from tools.kube.kube import Kube
-from tools.kube.pod_http import call_pod, first_pod, pods_of
+from tools.kube.pod_http import call_pod, call_workload, first_pod, pods_of
 from tools.waiting import wait_for
 
-# Seconds to wait for a raise. The replica itself waits three seconds for etcd.
-_RAISE_TIMEOUT = 15.0
+# Seconds to wait for a response that needs etcd. The replica itself waits three seconds.
+_CALL_TIMEOUT = 15.0
 
 
 def wait_until_counting(kube: Kube, namespace: str) -> None:
@@ -32,7 +32,12 @@ def wait_until_counting(kube: Kube, namespace: str) -> None:
 
 def status(kube: Kube, namespace: str) -> dict[str, Any]:
     """Return a replica's `/status`. Raises CommandError."""
-    return _read(kube, first_pod(kube, namespace, "counter"), "/status")
+    return status_of(kube, first_pod(kube, namespace, "counter"))
+
+
+def status_of(kube: Kube, pod: Object) -> dict[str, Any]:
+    """Return this replica's `/status`. Raises CommandError."""
+    return _read(kube, pod, "/status")
 
 
 def count(kube: Kube, namespace: str) -> int | None:
@@ -54,8 +59,12 @@ def knows_totals(kube: Kube, namespace: str) -> bool:
 
 def raise_totals(kube: Kube, namespace: str, numbers: Mapping[str, int]) -> dict[str, Any]:
     """Have a replica raise counters, and return its response (see `RaiseTotals`). Raises CommandError."""
-    pod, body = first_pod(kube, namespace, "counter"), json.dumps(numbers).encode()
-    return dict(json.loads(call_pod(kube, pod, LOOPBACK_PORT, "PUT", "/raise", body, timeout=_RAISE_TIMEOUT)))
+    return dict(json.loads(call(kube, namespace, "PUT", "/raise", json.dumps(numbers).encode())))
+
+
+def call(kube: Kube, namespace: str, method: str, path: str, body: bytes | None = None) -> bytes:
+    """Send a request to a replica's loopback port, and return the response's body. Raises CommandError."""
+    return call_workload(kube, namespace, "counter", LOOPBACK_PORT, method, path, body, timeout=_CALL_TIMEOUT)
 
 
 def may_hold_newest_count(kube: Kube, namespace: str) -> bool:
@@ -69,7 +78,7 @@ def may_hold_newest_count(kube: Kube, namespace: str) -> bool:
             continue
         answer = {}
         with suppress(CommandError):
-            answer = _read(kube, pod, "/status")
+            answer = status_of(kube, pod)
         if answer.get("count") is not None:
             return False
         # Assume that a replica remembers a count if it does not answer.
