@@ -43,6 +43,7 @@ config:
   counterLogLevel: {type: string, default: info}
   keyRetention: {type: string, default: "86400"}
   requireIdempotencyKey: {type: string, default: "false"}
+  hold: {type: string, default: auto}
   etcdMembers: {type: string, default: "3"}
   etcdTls: {type: string, default: "true"}
   etcdAuthorities: {type: string, default: "1"}

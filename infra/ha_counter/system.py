@@ -47,18 +47,16 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
     monitoring = [Monitoring(shared, etcd.stateful_set)] if settings["monitoring"] == "operator" else []
     # Deploy the replicas after etcd, which they need, so that a failed rollout points to a problem in the replicas.
     # They also depend on the alerts, so that a protected counter keeps its alerts (see `shared.unprotected`).
-    prerequisites = [etcd.stateful_set, cluster.lost_count.mark_as_deployed(etcd.stateful_set), *monitoring]
-    counter = Counter(shared, endpoints, after=prerequisites)  # the Deployment and its Service
+    counter = Counter(shared, endpoints, after=[etcd.stateful_set, *monitoring])  # the Deployment and its Service
 
     # These checks need running pods, or report on the pods while they start.
     etcd.stateful_set.urn.apply(lambda _: resolved(settings, warn_about_placement))
     if not pulumi.runtime.is_dry_run():
         counter.deployment.urn.apply(lambda _: resolved(settings, warn_about_growth))
     backup_service = backup.service if backup else None
-    deployed: pulumi.Output[None] = cluster.namespace.apply(
+    _watched: pulumi.Output[None] = cluster.namespace.apply(
         lambda name: watch(settings, name, backup_service, etcd.stateful_set, counter.deployment)
     )
-    cluster.lost_count.warn_about_lost_increments(deployed)
 
     bucket = settings["offsite_url"]
     return {

@@ -65,9 +65,6 @@ class Deployer(ResourceHandler):
             return {}  # nothing to create: a component only groups its children
         raise CommandError(f"resource {resource.name}: this engine can't create a {resource.type}; use the Pulumi CLI")
 
-    def saved_stashes(self) -> Iterable[str]:
-        return self.previous_stash
-
     def _deploy_object(self, resource: Resource) -> Object:
         options = resource.options
         wanted = objects.named_object(self.stack, resource.type, resource.name, resource.inputs)

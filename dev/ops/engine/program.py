@@ -8,7 +8,7 @@ import contextlib
 import runpy
 import signal
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -26,8 +26,6 @@ from pulumi.runtime.proto.resource_pb2 import (
     RegisterResourceResponse,
     ResourceHookRequest,
     ResourceHookResponse,
-    ResourceInvokeRequest,
-    ResourceInvokeResponse,
     TransformRequest,
     TransformResponse,
 )
@@ -35,7 +33,6 @@ from pulumi.runtime.rpc import UNKNOWN, _special_output_value_sig, _special_sig_
 from pulumi.runtime.settings import SETTINGS, _get_callbacks, get_root_resource
 from pulumi.runtime.stack import Stack, run_pulumi_func
 
-from ha_counter.checks.stack_state import READ_STATE
 from ha_counter.errors import CommandError
 from ops.stack_config import ENVIRONMENT, PROJECT, StackConfig
 from tools.errors import exit_on_interrupt
@@ -78,10 +75,6 @@ class ResourceHandler(ABC):
     @abstractmethod
     def make(self, resource: Resource) -> Json:
         """Create or update the resource, and return its outputs."""
-
-    def saved_stashes(self) -> Iterable[str]:
-        """Return the names of the Stashes that earlier runs have created."""
-        return ()
 
     @contextlib.contextmanager
     def stop_on_error(self) -> Iterator[None]:
@@ -186,14 +179,6 @@ class _Monitor(MockMonitor):
                 inputs = _to_json(MessageToDict(request.object))
                 outputs.update(self._handler.make(Resource(urn, request.type, request.name, inputs, depth, request)))
         return RegisterResourceResponse(urn=urn, id=request.name, object=outputs)
-
-    def Invoke(self, request: ResourceInvokeRequest) -> Any:  # noqa: ANN401, N802
-        if request.tok != READ_STATE:
-            return super().Invoke(request)  # type: ignore[no-untyped-call]
-        urns = (self.make_urn("", "pulumi:index:Stash", name) for name in self._handler.saved_stashes())
-        response = ResourceInvokeResponse()
-        getattr(response, "return").update({"outputs": dict.fromkeys(urns)})
-        return response
 
     def RegisterResourceHook(self, request: RegisterResourceHookRequest) -> Any:  # noqa: ANN401, N802
         self._handler.hooks[request.name] = request

@@ -46,7 +46,8 @@ async def watch(
     replicas: apps.Deployment,
 ) -> None:
     """Warn about persistent problems until Pulumi has deployed the replicas. Then wait for the old replicas to
-    terminate, say whether the members have recovered, and warn if the backup service can't use its bucket.
+    terminate, say whether the members have recovered, and warn if the backup service can't use its bucket, or if
+    counting is on hold.
 
     Raises pulumi.RunError if the replicas or a StatefulSet exist only in the stack's state.
     """
@@ -78,6 +79,9 @@ async def watch(
         with suppress(CommandError):  # the user may lack the permission `services/proxy`
             if problem := await asyncio.to_thread(watcher.lasting_bucket_problem):
                 pulumi.log.warn(problem)
+    with suppress(CommandError):
+        if advice := await asyncio.to_thread(watcher.advice_on_hold):
+            pulumi.log.warn(advice)
 
 
 class _Watcher:
@@ -120,9 +124,9 @@ class _Watcher:
         if self._cluster.get(named("Deployment", self._namespace, "counter-deployment")) is None:
             raise pulumi.RunError(
                 f"The stack's state has the counter, but the namespace {self._namespace} of {self._cluster.context} "
-                "does not. If the counter was deleted, or the cluster was replaced, increments may be lost. Stop your "
-                "clients before you run `pulumi up --refresh`, and raise the counters before they return. The steps "
-                "are in docs/recovery.md#the-namespace-is-gone, or in docs/recovery.md#the-cluster-is-gone"
+                "does not. If the counter was deleted, or the cluster was replaced, increments may be lost. "
+                "`pulumi up --refresh` deploys it again. The steps are in "
+                "docs/recovery.md#the-namespace-is-gone, or in docs/recovery.md#the-cluster-is-gone"
             )
 
     def wait_for_old_replicas(self) -> list[str]:
@@ -160,6 +164,12 @@ class _Watcher:
             time.sleep(_QUICK_INTERVAL)
         return ""
 
+    def advice_on_hold(self) -> str:
+        """Return why counting is on hold and what to do, or "" if it is not on hold. Raises CommandError."""
+        # Unlike `/status`, `/healthz` needs no token.
+        health = self._get_from_service("svc-counter", PORTS[Workload.COUNTER]["http"], "/healthz")
+        return self._add_context(health.get("hold", ""))
+
     def _stopping_replicas(self) -> list[Object]:
         pods = self._cluster.list("v1", "Pod", self._namespace, selector_of(Workload.COUNTER))
         return [pod for pod in pods if "deletionTimestamp" in pod["metadata"] and pod["status"]["phase"] == "Running"]
@@ -187,9 +197,11 @@ class _Watcher:
 
     def _status_of(self, workload: Workload) -> Object:
         """Return a workload's `/status`, or {} if it has no Service yet. Raises CommandError."""
-        service = f"{workload}:{PORTS[workload]['metrics']}"
-        path = f"/api/v1/namespaces/{self._namespace}/services/{service}/proxy/status"
-        return self._cluster.find(path, service) or {}
+        return self._get_from_service(workload, PORTS[workload]["metrics"], "/status")
+
+    def _get_from_service(self, name: str, port: int, path: str) -> Object:
+        service = f"{name}:{port}"
+        return self._cluster.find(f"/api/v1/namespaces/{self._namespace}/services/{service}/proxy{path}", service) or {}
 
     def _add_context(self, message: str) -> str:
         """Add `--context` to the commands in a pod's message. Pods know only their namespace."""

@@ -67,6 +67,7 @@ class HaCounterArgs(TypedDict, total=False):
     counter_log_level: Input[str]
     key_retention: Input[Duration]
     require_idempotency_key: Input[bool]
+    hold: Input[str]
     etcd_members: int
     etcd_tls: bool
     etcd_authorities: str

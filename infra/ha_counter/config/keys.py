@@ -135,6 +135,7 @@ KEYS = {
     "counterReplicas": Key(whole_number(1), is_structural=True),
     "keyRetention": Key(duration("1h")),
     "requireIdempotencyKey": Key(one_of("true", "false")),
+    "hold": Key(one_of("auto", "strict", "never")),
     # An even number of members survives no more losses than one member fewer would.
     "etcdMembers": Key(one_of(*map(str, range(1, MAX_MEMBERS + 1, 2))), is_structural=True, is_inspected=True),
     "etcdTls": Key(

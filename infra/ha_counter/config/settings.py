@@ -46,6 +46,7 @@ class Settings(TypedDict):
     counter_log_level: str
     key_retention: Seconds
     require_idempotency_key: bool
+    hold: str
     etcd_members: int
     etcd_tls: bool
     etcd_authorities: str

@@ -13,6 +13,7 @@ from ha_counter.config.settings import MAX_MEMBERS
 from ha_counter.names import PORTS, Workload
 from ha_counter.resources.backup import Backup
 from ha_counter.resources.endpoints import Endpoints
+from ha_counter.resources.first_record import first_record_uid
 from ha_counter.resources.pods import env_from_pod, http_probe, pod_template, tcp_probe
 from ha_counter.resources.shared import SharedArgs, labels
 from ha_counter.resources.workloads import AWAIT_ROLLOUT, SINGLE_POD_UPDATE, SKIP_AWAIT, rollout_timeouts, service_ports
@@ -44,6 +45,7 @@ class Controller(pulumi.ComponentResource):
             # this stack never marks itself as the owner there.
             opts=pulumi.ResourceOptions.merge(shared.retained, pulumi.ResourceOptions(depends_on=[endpoints])),
         )
+        first_uid = first_record_uid(shared, record)
         metadata = shared.metadata(_LABELS, _NAME)
         account = core.ServiceAccount(_NAME, metadata=metadata, opts=pulumi.ResourceOptions(parent=self))
         role = rbac.Role(
@@ -73,7 +75,7 @@ class Controller(pulumi.ComponentResource):
                 # Two controllers may run at once for some seconds. Only one of them can write its decision, and only
                 # that one acts.
                 strategy=SINGLE_POD_UPDATE,
-                template=shared.resolved(lambda plain: _pods(plain, backup, account.metadata.name)),
+                template=shared.resolved(lambda plain: _pods(plain, backup, account.metadata.name, first_uid)),
             ),
             opts=pulumi.ResourceOptions(parent=self, depends_on=[binding], custom_timeouts=rollout_timeouts()),
         )
@@ -86,7 +88,9 @@ class Controller(pulumi.ComponentResource):
         self.register_outputs({})
 
 
-def _pods(shared: SharedArgs, backup: Backup | None, account: pulumi.Output[str]) -> core.PodTemplateSpecArgs:
+def _pods(
+    shared: SharedArgs, backup: Backup | None, account: pulumi.Output[str], first_uid: pulumi.Output[str]
+) -> core.PodTemplateSpecArgs:
     return pod_template(
         shared,
         _NAME,
@@ -96,6 +100,7 @@ def _pods(shared: SharedArgs, backup: Backup | None, account: pulumi.Output[str]
             "MY_POD_NAMESPACE": env_from_pod("metadata.namespace"),
             "MY_POD_IP": env_from_pod("status.podIP"),
             "BACKUP_URL": backup.url if backup else "",
+            "FIRST_RECORD_UID": first_uid,
             "PORT": str(_PORTS["http"]),
             "METRICS_PORT": str(_PORTS["metrics"]),
             "LOG_LEVEL": shared.settings["controller_log_level"],

@@ -103,6 +103,7 @@ def _pods(shared: SharedArgs, endpoints: Endpoints) -> core.PodTemplateSpecArgs:
             "MAX_COUNTERS": str(sizing.max_counters(shared.settings)),
             "KEY_RETENTION": str(shared.settings["key_retention"]),
             "REQUIRE_IDEMPOTENCY_KEY": "true" if shared.settings["require_idempotency_key"] else "false",
+            "HOLD_AFTER_LOSS": "false" if shared.settings["hold"] == "never" else "true",
             "LOG_LEVEL": shared.settings["counter_log_level"],
             "LOOPBACK_PORT": str(LOOPBACK_PORT),
             **(access if clients else {}),

@@ -9,7 +9,6 @@ from ha_counter.config.settings import Settings
 from ha_counter.resources.certificates import Certificates
 from ha_counter.resources.fixed_settings import first_values
 from ha_counter.resources.images import Images, make_pull_secrets
-from ha_counter.resources.lost_count import LostCountGuard
 from ha_counter.resources.namespaces import make_namespace
 from ha_counter.resources.providers import make_provider
 from ha_counter.resources.shared import SharedArgs, unprotected
@@ -22,7 +21,6 @@ class Destination:
     Attributes:
         namespace: The namespace's name.
         namespace_uid: The namespace's UID.
-        lost_count: The guard against beginning at 1 again.
         after_checks: The options for parts that use the Docker or TLS provider, so that they wait for the checks, too.
     """
 
@@ -32,13 +30,11 @@ class Destination:
         resolved(settings, warn_about_sizes)
         # The inspection's result is not secret, even if it was obtained with a secret kubeconfig.
         self._inspection = pulumi.Output.unsecret(pulumi.Output.from_input(resolved(settings, inspect_cluster)))
-        self.lost_count = LostCountGuard(settings, *first_values(settings, self._inspection, parent), parent)
-        verified = self.lost_count.checked_values
+        verified = first_values(settings, self._inspection, parent)
         self._member_volume_size = grow_volumes(settings, verified, parent)
 
-        # The providers get their kubeconfig context only after the checks that no fixed setting has changed, that the
-        # count is not lost, and that the volumes can get their sizes. Every Kubernetes object needs a provider, and so
-        # waits for these checks.
+        # The providers get their kubeconfig context only after the checks that no fixed setting has changed, and that
+        # the volumes can get their sizes. Every Kubernetes object needs a provider, and so waits for these checks.
         context = pulumi.Output.all(verified, self._member_volume_size).apply(lambda both: str(both[0]["context"]))
         cluster = make_provider("cluster", settings, context, parent, adopts=False)
         # Don't rename this provider, or Pulumi would replace all objects that it has created.

@@ -21,16 +21,14 @@ _SIZES = ["etcdStorage", "snapshotStorage"]
 
 def first_values(
     settings: Settings, inspection: pulumi.Output[Inspection], parent: pulumi.Resource | None
-) -> tuple[pulumi.Output[Mapping[str, str]], pulumi.Output[bool]]:
-    """Return the stack's first settings by config key, and whether this is its first run.
-
-    Both are Outputs that resolve only if no fixed setting has changed.
+) -> pulumi.Output[Mapping[str, str]]:
+    """Return the stack's first settings by config key, as an Output that resolves only if no fixed one has changed.
 
     The stack stores the values from its first deployment in a `Stash`, which keeps its first value until the stack is
     destroyed, and is known in previews. The alternatives don't work: `protect` would also block destroying the stack,
     and the stack's own outputs, read through a `StackReference`, change even if the update is rejected.
 
-    Resolving the Outputs raises pulumi.RunError if a fixed setting of a live stack has changed.
+    Resolving the Output raises pulumi.RunError if a fixed setting of a live stack has changed.
     """
     values = {config_key(name): value for name, value in settings.items()}
     stored_keys = [*_FIXED, *_SIZES]
@@ -46,14 +44,11 @@ def first_values(
     elif settings["snapshot_volume"] == "claim" and not settings["snapshot_claim"]:
         stashed_keys["fixed-claim-settings"] = snapshot_keys
 
-    created: set[str] = set()
-
     async def refuse_for_new_stack(args: pulumi.ResourceHookArgs) -> None:
         """Raise ValueError if the kubeconfig lacks the context, volumes are too small, or the namespace is taken.
 
         Without this check, the stack would store the wrong values, and refuse to change them later.
         """
-        created.add(args.name)
         known_texts, inspected = await texts.future(), await inspection.future()
         if known_texts is None or inspected is None:
             return  # in a preview
@@ -78,8 +73,7 @@ def first_values(
         after = pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(depends_on=list(stashes)))
         stashes.append(pulumi.Stash(name, input=texts.apply(partial(_only, keys)), opts=after))
     stashed = (stash.output for stash in stashes)
-    verified = pulumi.Output.all(texts, inspection, *stashed).apply(lambda each: _values_if_unchanged(*each))
-    return verified, verified.apply(lambda _: "fixed-settings" in created)
+    return pulumi.Output.all(texts, inspection, *stashed).apply(lambda each: _values_if_unchanged(*each))
 
 
 def _only(keys: Sequence[str], texts: Mapping[str, str]) -> dict[str, str]:
