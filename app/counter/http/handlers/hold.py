@@ -25,22 +25,26 @@ class HoldSwitch:
         self._replica = replica
 
     def on_get(self, _request: falcon.Request, response: falcon.Response) -> None:
-        result(self._replica.fetch(total_query("")))  # a read shows that the receipt, and so the hold, is current
-        hold = self._replica.hold
-        response.media = {"hold": hold and asdict(hold), "count_epoch": self._replica.count_epoch}
+        count_epoch, hold = self._current_state().epoch.count_epoch, self._replica.hold
+        response.media = {"hold": hold and asdict(hold), "count_epoch": count_epoch}
 
     def on_put(self, request: falcon.Request, _response: falcon.Response) -> None:
-        _apply(holding.hold, self._replica.epoch_state, request)
+        _apply(holding.hold, self._current_state(), request)
         _log.warning("an operator has put counting on hold")
 
     def on_delete(self, request: falcon.Request, _response: falcon.Response) -> None:
-        state, shown = self._replica.epoch_state, request.get_param_as_int("count_epoch", required=True)
+        state, shown = self._current_state(), request.get_param_as_int("count_epoch", required=True)
         if shown != state.epoch.count_epoch:
             raise falcon.HTTPConflict(
                 description=f"the count epoch is not {shown} any more, so more increments may have been lost"
             )
         _apply(holding.resume, state, request)
         _log.warning("an operator has resumed counting in count epoch %d", shown)
+
+    def _current_state(self) -> EpochState:
+        """Return the replica's state, after a read has shown that it has a receipt, and so knows the hold."""
+        result(self._replica.fetch(total_query("")))
+        return self._replica.epoch_state
 
 
 def _apply(change: Callable[[EpochState], None], state: EpochState, request: falcon.Request) -> None:
