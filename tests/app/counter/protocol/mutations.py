@@ -12,7 +12,7 @@ from unittest.mock import patch
 
 from aetcd.rpc import TxnRequest
 
-from counter.protocol import commit, counting, peers, queries, recovery
+from counter.protocol import commit, counting, epoch_joiner, peers, queries, recovery
 from counter.protocol.cluster import Cluster, ReceiptLostError
 from counter.protocol.commit import Batch, Increment, ReceiptGone, apply_increments
 from counter.protocol.counting import CountingLoop
@@ -20,10 +20,11 @@ from counter.protocol.epoch_joiner import EpochJoiner
 from counter.protocol.epoch_state import EpochState, Total
 from counter.protocol.inbox import Inbox
 from counter.protocol.recovery import Recovery
-from etcd import keys
+from etcd import acceptance, keys
 from etcd.errors import EtcdUnavailableError
 from etcd.operations import put
 from service.epochs import View
+from service.holds import Acceptance
 from tests.app.counter.protocol import world
 from tests.app.counter.protocol.world import World
 
@@ -190,6 +191,15 @@ def _forget_displaced_batches(original: Callable, self: Inbox, own_batch: Batch 
     return taken
 
 
+def _check_receipt_only_if_idle(original: Callable, self: CountingLoop, receipt: object) -> None:
+    if not len(self._inbox):
+        original(self, receipt)
+
+
+def _write_without_resumed(original: Callable, self: object, puts: dict[str, str], **options: object) -> None:
+    original(self, {key: value for key, value in puts.items() if key.encode() != keys.RESUMED}, **options)
+
+
 RULES: dict[str, Mutation] = {
     "a commit compares the receipts": _without_comparisons("commit", keys.RECEIPT_PREFIX),
     "a commit compares the totals": _without_comparisons("commit", keys.TOTAL_PREFIX),
@@ -249,6 +259,18 @@ RULES: dict[str, Mutation] = {
     "a replica uses no answer of another cluster": _replacing(
         Cluster, "_check_cluster", lambda _, __, response: response
     ),
+    "replicas refuse increments on hold": _replacing(counting, "_refuse_on_hold", lambda _, increments, __: increments),
+    "a new count epoch puts counting on hold": _replacing(
+        Acceptance,
+        "hold_in",
+        lambda original, self, count_epoch, **_: original(self, count_epoch, holds_after_loss=False),
+    ),
+    "a restore creates the key `resumed`": _replacing(world.FakeStandaloneEtcd, "write", _write_without_resumed),
+    "hold and resume delete the receipts": _replacing(acceptance, "delete_prefix", lambda original, _: original(b"?")),
+    "a replica on hold keeps checking its receipt": _replacing(
+        CountingLoop, "_check_receipt", _check_receipt_only_if_idle
+    ),
+    "a replica writes the last hold or resume back": _replacing(epoch_joiner, "write_back_acceptance", lambda *_: None),
     "a restore removes the receipts": _replacing(
         world.FakeStandaloneEtcd,
         "write",

@@ -30,6 +30,10 @@ QUICKLY_DETECTED_RULES = (
     "a replica uses no answer of another cluster",
     "a restore removes the receipts",
     "an increment counts from its `above`",
+    "replicas refuse increments on hold",
+    "a new count epoch puts counting on hold",
+    "hold and resume delete the receipts",
+    "a replica on hold keeps checking its receipt",
     "a count epoch is the time, and not the epoch's number",
 )
 
@@ -50,7 +54,7 @@ def test_random_schedules_count_exactly(part):
         except KnownLimitError:
             event_counts["limit"] += 1
     assert event_counts["limit"] < 3
-    assert event_counts["count epoch goes on"] > 0
+    assert all(event_counts[each] > 0 for each in ("count epoch goes on", "hold succeeds", "resume succeeds"))
 
 
 @pytest.mark.parametrize("rule", QUICKLY_DETECTED_RULES)

@@ -2,8 +2,9 @@
 
 All code that calls etcd or another replica runs in a greenlet, which is suspended at each call. A call may be slow, get
 no response, or be applied after its caller has given up. Leases expire. Replicas crash, hang or shut down. etcd loses
-its data and is restored from an older state, and the replicas may be lost with it. Meanwhile, the model records which
-increments were really counted, and compares them with the values that clients receive.
+its data and is restored from an older state, and the replicas may be lost with it. An operator holds and resumes
+counting. Meanwhile, the model records which increments were really counted, and compares them with the values that
+clients receive.
 """
 
 import json
@@ -23,7 +24,7 @@ from aetcd.rpc import KeyValue, RangeRequest, TxnRequest
 from greenlet import getcurrent, greenlet
 
 from counter.metrics import Metrics
-from counter.protocol import epoch_joiner, peers, receipts, recovery
+from counter.protocol import epoch_joiner, holding, peers, receipts, recovery
 from counter.protocol.cluster import ReceiptLostError
 from counter.protocol.commit import Batch, OverLimit
 from counter.protocol.counting import CountingLoop
@@ -39,6 +40,7 @@ from etcd.operations import delete_prefix, put
 from member.messages import Begin
 from member.seeding import write_epoch
 from service.epochs import Epoch, View, parse_epoch
+from service.holds import Hold
 from tests.app.counter.in_memory_etcd import InMemoryEtcd, Snapshot
 
 # The increments that clients send, as (counter name, by, Idempotency-Key, limit).
@@ -54,6 +56,8 @@ INCREMENTS_ABOVE = [("a", 1, None, None), ("a", 2, "5", None), ("a", 1, None, 8)
 RATES = {"advance a call": 24, "take a step": 5, "increment": 3, "read": 2, "lose etcd": 3, "time out": 1}
 FAULTS = {"end a lease": 0.5, "forget a result": 0.2, "hang": 1, "crash": 1, "leave": 0.5, "roll back": 0.2}
 FAULTS |= {"compact": 0.5, "lower a total": 1, "increment above": 2, "lose everything": 0.3}
+RATES |= {"resume": 2}
+FAULTS |= {"hold": 0.7, "raise": 1}
 
 MAX_FINAL_STEPS = 3_000
 
@@ -159,7 +163,7 @@ class Replica:
         self.largest_seen: Counter = Counter()  # the largest total of each counter, by count epoch
         self.address = f"192.0.2.{next(world.addresses)}:8081"
         self.inbox = Inbox()
-        self.joiner = EpochJoiner(self, self.address)
+        self.joiner = EpochJoiner(self, self.address, holds_after_loss=world.holds_after_loss)
         self.counting_loop = TrackingLoop(self.joiner, self.inbox, self.send, self.pause, METRICS)
 
     # The etcd client interface
@@ -243,9 +247,29 @@ class Replica:
                 self._check_seen(increment.name, total, largest_seen)
             self.world.return_value(state.epoch.count_epoch, increment, total, receipt.key)
 
+    def decide(self, command: str) -> None:
+        """Carry out an operator's `hold` or `resume`."""
+        state, world = self.joiner.epoch_state, self.world
+        world.decision = None  # the command may take effect even if it fails
+        if command == "resume":
+            world.accepted.add(state.epoch.count_epoch)
+        with suppress(EtcdError, ReceiptLostError):
+            getattr(holding, command)(state)
+            world.decision = Decision(command, state.epoch.count_epoch, self)
+            world.event_counts[f"{command} succeeds"] += 1
+
     def _check_seen(self, name: str, total: int, largest_seen: Counter) -> None:
         if total < largest_seen[self.joiner.epoch_state.epoch.count_epoch, name]:
             raise ViolationError("a replica continues from a smaller total than it has seen")
+
+
+@dataclass(frozen=True)
+class Decision:
+    """An operator's `hold` or `resume` that has succeeded, and the replica that carried it out."""
+
+    command: str
+    count_epoch: int
+    replica: Replica
 
 
 # The increments that were really counted, as a map from (counter name, value) to (the amount by which the total rose,
@@ -337,8 +361,12 @@ class World:
         # restore can lower the revision.
         self.seen_since: dict[str, tuple[int, int]] = {}
         self.committer: Replica | None = None  # set only in the fault-free phase, when all replicas agree on it
+        self.has_restored = False
+        self.holds_after_loss = rng.random() < 0.5
+        self.accepted: set[int] = set()  # the first count epoch, and those that an operator has tried to resume
+        self.decision: Decision | None = None  # the operator's last decision, or None if it may not have taken effect
         self.etcd = InMemoryEtcd()
-        write_epoch(FakeStandaloneEtcd(self.etcd), Begin(1, "", "", 0, 0), 0)
+        write_epoch(FakeStandaloneEtcd(self.etcd), Begin(1, "", "", 0, 0, is_first=True), 0)
         self.replicas = [Replica(self) for _ in range(rng.choice([2, 2, 3]))]
 
     def pick(self, options: Any) -> Any:
@@ -475,9 +503,13 @@ class World:
 
     def _note_batch(self, receipt: str, value: bytes) -> None:
         self.history.receipt_revisions.setdefault(receipt, self.etcd.revision)
-        if not value or self.has_lowered_total:
+        if not value:
             return
         [owner] = [each for each in self.replicas if each.address == receipts.address_in(receipt)]
+        if not all(increment.is_raise for increment in owner.counting_loop.batch):
+            self._check_not_on_hold()
+        if self.has_lowered_total:
+            return
         totals = receipts.previous_totals_in(value)
         for increment in owner.counting_loop.batch:
             if increment.outcome is IncrementFailure.NOT_COUNTED:
@@ -492,6 +524,17 @@ class World:
             if value_key in self.history.counted:
                 raise ViolationError("two increments have the same value")
             self.history.counted[value_key] = increase, increment.result_key or increment, receipt
+
+    def _check_not_on_hold(self) -> None:
+        if self.holds_after_loss and self.epoch.count_epoch not in self.accepted:
+            raise ViolationError("an increment is counted in a count epoch that nobody has accepted")
+        if self._has_decided("hold"):
+            raise ViolationError("an increment is counted after `hold` has returned")
+
+    def _has_decided(self, command: str) -> bool:
+        """Return whether this is the operator's last command, and it has succeeded in the current count epoch."""
+        decision = self.decision
+        return decision is not None and (decision.command, decision.count_epoch) == (command, self.epoch.count_epoch)
 
     def _note_merging(self, puts: dict[bytes, bytes], before: Epoch, view_pairs: list[Any]) -> None:
         """Record which lost increments a merge has recovered, and the recovery's outcome if this write ends it."""
@@ -511,6 +554,9 @@ class World:
             own = frozenset().union(*(view.own for view in views))
             self.history.merged_view = replace(max(views, key=lambda view: view.at), own=own)
             self.history.first_totals = self.histories[-2].first_totals
+            # Like a value, a decision can be lost with a replica whose receipt no other replica has seen.
+            if self.decision and not self.decision.replica.has_merged(self.etcd.cluster):
+                self.decision = None
         else:
             self._begin_count_epoch()
         self.event_counts[f"count epoch {'goes on' if self.history.merged_view else 'begins'}"] += 1
@@ -519,6 +565,8 @@ class World:
         if self.epoch.count_epoch <= self.count_epoch:
             raise ViolationError("a new count epoch is not larger than all earlier ones")
         self.count_epoch = self.epoch.count_epoch
+        if not self.has_restored:
+            self.accepted.add(self.count_epoch)
         self.history.first_totals, self.history.counted = self._totals(), {}
 
     def _totals(self) -> dict[str, int]:
@@ -528,6 +576,7 @@ class World:
     def lose_etcd(self, data: Snapshot, counted: CountedIncrements, *, back: bool = False) -> None:
         """Restore etcd from older data. `back` simulates an operator who deliberately rolls the count back."""
         self.now += 5.0  # a restore takes that long
+        self.has_restored = True
         number = len(self.histories)
         self.histories.append(EpochHistory(dict(counted)))
         self.etcd.restore(data)
@@ -646,8 +695,10 @@ class World:
             self.start(replica, "step", replica.step)
         elif event == "follow" and replica.followed_state is not None:
             self.start(replica, "follow", replica.follow_once)
-        elif event in ("increment", "increment above", "read") and not replica.is_leaving:
+        elif event in ("increment", "increment above", "raise", "read") and not replica.is_leaving:
             self._send_request(event, replica)
+        elif event == "hold" or (event == "resume" and replica.joiner.hold):
+            self._start_command(event, replica)
         elif event in ("lose etcd", "roll back"):
             self._lose_etcd_after_events(event, replica)
         elif event == "lose everything":
@@ -671,14 +722,21 @@ class World:
             replica.is_awake = not replica.is_awake
         self.event_counts[event] += 1
 
+    def _start_command(self, command: str, replica: Replica) -> None:
+        """Start `hold` or `resume`, unless the operator still waits for the last command."""
+        if not any("command" in each.processes for each in self.replicas if each.is_alive):
+            self.start(replica, "command", partial(replica.decide, command))
+
     def _send_request(self, event: str, replica: Replica) -> None:
-        requests = {"increment": INCREMENTS, "increment above": INCREMENTS_ABOVE, "read": [("a", 0, None, None)]}
+        requests = {"increment": INCREMENTS, "increment above": INCREMENTS_ABOVE}
+        requests |= {"raise": [("a", 1, None, 7)], "read": [("a", 0, None, None)]}
         name, by, idempotency_key, limit = self.pick(requests[event])
         above = 0
         if event == "increment above" and replica.knows_above:
             self.highest_stored[name] += self.pick([0, 3])  # the client may have imported numbers of an older system
             above = self.highest_stored[name]
         increment = PendingIncrement(name, by, idempotency_key and keys.result_key(name, idempotency_key), limit, above)
+        increment.is_raise = event == "raise"
         increment_id = increment.result_key or increment
         self.returned_before.setdefault(increment_id, dict(self.largest_returned))
         self.smallest_above[increment_id] = min(above, self.smallest_above.get(increment_id, above))
@@ -706,7 +764,9 @@ class World:
             self.return_value(epoch.count_epoch, increment, outcome, receipt.key if receipt else "")
         elif outcome is IncrementFailure.COUNTER_DELETED and not self.has_lowered_total:
             self._report_missing("a key's value is above its counter's total", receipt.key if receipt else "")
-        elif outcome is IncrementFailure.NOT_COUNTED and any(
+        elif isinstance(outcome, Hold) and increment.is_raise:
+            raise ViolationError("a counter can't be raised on hold")
+        elif (outcome is IncrementFailure.NOT_COUNTED or isinstance(outcome, Hold)) and any(
             increment_id is increment for _, increment_id, _ in self.history.counted.values()
         ):
             raise ViolationError("a client is told that an increment was not counted, but it was")
@@ -755,6 +815,33 @@ class World:
                 for replica in busy:
                     self.start(replica, "step", replica.step)
         raise ViolationError("the replicas' work does not end")
+
+    def resume_counting(self) -> None:
+        """End any hold. Raises ViolationError if there is one although the operator's last command has resumed."""
+        replicas = [each for each in self.replicas if each.is_alive]
+        if not any(each.joiner.hold for each in replicas):
+            return
+        if self._has_decided("resume"):
+            raise ViolationError("counting is on hold again in a count epoch that was resumed")
+        self._start_command("resume", replicas[0])
+        self.finish()
+
+    def count_after_resume(self) -> None:
+        """Hold and resume counting. Replicas that clients keep busy must count again at once."""
+        replicas = [each for each in self.replicas if each.is_alive]
+        self._start_command("hold", replicas[0])
+        self.finish()
+        self._start_command("resume", replicas[0])
+        while self.calls:
+            self.advance_call()
+        for replica in replicas:
+            replica.inbox.add(increment := PendingIncrement("other"))
+            increment.add_done_callback(self._check_not_refused)
+        self.finish()
+
+    def _check_not_refused(self, increment: PendingIncrement) -> None:
+        if isinstance(increment.outcome, Hold):
+            raise ViolationError("an increment is refused after `resume` has returned")
 
     def lower_total_and_restart_replicas(self) -> None:
         """Overwrite a total with a smaller one, and replace the replicas one by one. The larger total must survive."""
@@ -851,8 +938,11 @@ def run_schedule(seed: str, event_counts: Counter) -> None:
             for event in rng.choices(list(rates), list(rates.values()), k=rng.choice([150, 300])):
                 world.do_event(event)
             world.finish()
+            world.resume_counting()
             if rng.random() < 0.2:
                 world.pick([world.lower_total_and_restart_replicas, world.delete_counter_and_retry_keys])()
+            elif rng.random() < 0.05:
+                world.count_after_resume()
             elif rng.random() < 0.1:
                 world.count_beside_blocked_client()
         finally:
