@@ -33,6 +33,7 @@ def test_unset_variables_have_defaults():
     assert asdict(parse_environment(controller.Settings, CONTROLLER)) == common | {
         "namespace": "default",
         "backup_url": "",
+        "first_record_uid": "",
     }
     settings = parse_environment(MemberSettings, MEMBER)
     assert (settings.number, settings.name, settings.quota, settings.backup_url) == (12, "etcd12", 0, "")

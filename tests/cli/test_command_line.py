@@ -12,6 +12,7 @@ import sys
 import pytest
 
 from ha_counter import command
+from ha_counter.kube.objects import named
 from ha_counter.source import SOURCE
 from tests.api_server import write_kubeconfig
 from tests.cli.deployed.fake_deployment import NAMESPACE
@@ -45,9 +46,21 @@ def test_unconfirmed_or_unclear_command_changes_nothing(run, kube, capsys, words
 
 
 @pytest.mark.parametrize("words", [["restore", "latest"], ["restore", "--empty"], ["replace-member", "2"]])
-def test_prompt_before_a_loss_names_the_remedy(run, capsys, words):
+@pytest.mark.parametrize(
+    ("env", "consequence"),
+    [
+        ([{"name": "HOLD_AFTER_LOSS", "value": "true"}], "until you resume counting"),
+        ([{"name": "HOLD_AFTER_LOSS", "value": "false"}], "clients get duplicates"),
+        ([], "clients get duplicates"),
+    ],
+    ids=["default", "never", "2.0.0"],
+)
+def test_prompt_says_what_follows_a_loss(run, kube, capsys, words, env, consequence):
+    template = {"spec": {"containers": [{"env": env}]}}
+    kube.put({**named("Deployment", NAMESPACE, "counter-deployment"), "spec": {"template": template}})
+
     assert run(*words) == 1
-    assert "docs/recovery.md#raise-the-counters" in capsys.readouterr().err
+    assert consequence in capsys.readouterr().err
 
 
 def test_confirmation_prompt_goes_to_standard_error(run, capsys, monkeypatch):

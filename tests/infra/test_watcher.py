@@ -23,6 +23,7 @@ class StuckCluster(InMemoryKube):
         self.polls = 0
         self.is_urgent = True
         self.buckets = []  # the backup service's successive bucket reports. The last one is reused
+        self.health = {}  # the replicas' `/healthz`
         self.add("Deployment", "counter-deployment", spec={"replicas": 0})
         self.add("StatefulSet", "etcd", spec=MEMBERS_SPEC)
         self.add("Pod", "etcd-0")
@@ -36,6 +37,8 @@ class StuckCluster(InMemoryKube):
         self.add("Event", reason, type="Warning", reason=reason, message=message, involvedObject={"uid": "etcd-0"})
 
     def find(self, path, subject):
+        if path == f"/api/v1/namespaces/{NAMESPACE}/services/svc-counter:8080/proxy/healthz":
+            return self.health
         if path == f"/api/v1/namespaces/{NAMESPACE}/services/etcd-backup:8082/proxy/status":
             bucket = self.buckets.pop(0) if self.buckets[1:] else self.buckets[0]
             return {"offsite": {"age": None, "problem": None, "read_only": False, "is_readable": True, **bucket}}
@@ -120,6 +123,12 @@ def test_last_message_says_whether_warning_is_resolved(cluster, monkeypatch, war
     program_run.run_program(dev_config())
 
     assert [text.startswith("Resolved: ") for text in messages] == [False] * bool(warning) + [True] * is_resolved
+
+
+def test_last_warning_says_how_to_resume(cluster, warnings_of_up):
+    cluster.health = {"hold": "Counting is on hold. Run `ha-counter resume --namespace ha-counter`."}
+
+    assert warnings_of_up()[-1] == "Counting is on hold. Run `ha-counter resume --context prod --namespace ha-counter`."
 
 
 @pytest.fixture

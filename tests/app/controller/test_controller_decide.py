@@ -363,6 +363,29 @@ def test_empty_epoch_begins_only_if_nobody_has_data():
         assert not any(isinstance(order, Begin) for order in orders.values())
 
 
+FIRST_RECORD = Record(is_first_of_stack=True)
+
+
+@pytest.mark.parametrize(
+    ("record", "has_backup", "is_first"),
+    [
+        (FIRST_RECORD, False, True),
+        (replace(FIRST_RECORD, epoch=1, voters=frozenset([0])), False, True),
+        (replace(FIRST_RECORD, epoch=1, voters=frozenset([0]), size=3), False, False),
+        (Record(), False, False),
+        (FIRST_RECORD, True, False),
+        (replace(FIRST_RECORD, request=ManualRequest("a-1", RequestKind.EMPTY)), False, False),
+    ],
+    ids=["first", "second attempt", "had a quorum", "record created again", "from a backup", "requested"],
+)
+def test_only_first_deployment_begins_without_hold(record, has_backup, is_first):
+    without_data = {member: waiting(member) for member in range(3)}
+
+    decision = decide_on(without_data, record, **({} if has_backup else {"backup": BackupFacts()}))
+
+    assert decision.orders[0].is_first == is_first
+
+
 def test_empty_epoch_waits_for_the_bucket():
     without_data = {member: waiting(member) for member in range(3)}
     backup = BackupFacts(bucket=BucketFacts(may_have_count=True, problem="the keys are refused."))

@@ -52,7 +52,9 @@ class Server:
     def __init__(self):
         self.changes, self.error = [], None
         self.objects = {
-            "etcd-cluster": Object(data=encode_record(RECORD, "me 1"), metadata=Object(resource_version="17")),
+            "etcd-cluster": Object(
+                data=encode_record(RECORD, "me 1"), metadata=Object(resource_version="17", uid="first")
+            ),
             "etcd-config": Object(data={"members": "3"}),
             "etcd": stateful_set(),
         }
@@ -96,6 +98,11 @@ def test_record_is_written_only_over_version_read(api, server):
     assert not api.write_record(RECORD, config_map, "me 2")
 
 
+@pytest.mark.parametrize(("stashed", "is_first"), [("first", True), ("other", False), ("True", False), ("", False)])
+def test_record_is_first_only_with_stashed_uid(server, stashed, is_first):
+    assert KubernetesApi("members", stashed).read_record()[0].is_first_of_stack == is_first
+
+
 @pytest.fixture
 def read_record_from_eks(tmp_path, monkeypatch, unused_port):
     """A function that reads the record from a server whose CA certificate is like that of Amazon EKS."""
@@ -111,7 +118,7 @@ def read_record_from_eks(tmp_path, monkeypatch, unused_port):
 
     with eks_server(tmp_path) as (server, trusted):
         monkeypatch.setenv("KUBERNETES_SERVICE_PORT", str(server.port))
-        response = json_answer({"data": encode_record(RECORD, "me 1")})
+        response = json_answer({"metadata": {"uid": "first"}, "data": encode_record(RECORD, "me 1")})
         server.answers["GET /api/v1/namespaces/members/configmaps/etcd-cluster"] = response
         yield read_record_from_eks
 

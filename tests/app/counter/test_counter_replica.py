@@ -11,12 +11,13 @@ import pytest
 
 from counter import replica as replica_module
 from counter.metrics import Metrics
-from counter.protocol import expiry, recovery
+from counter.protocol import expiry, holding, recovery
 from counter.protocol.inbox import IncrementFailure
 from counter.protocol.queries import page_query, total_query
 from counter.replica import Replica
 from etcd.errors import EtcdUnavailableError
 from etcd.keys import EPOCH, result_key, total_key
+from service.holds import Hold, HoldReason
 from tests.app.counter.in_memory_etcd import Snapshot
 from tests.app.counter.replica_settings import SETTINGS
 from tests.waiting import wait_until
@@ -224,7 +225,7 @@ def test_total_never_decreases_unless_counter_is_deleted(start, store):
 @pytest.mark.parametrize(("epoch", "value"), [(b"2 1 00", 7), (b"2 2 00", 4)])
 def test_restored_total_decreases_only_in_new_count_epoch(start, store, monkeypatch, epoch, value):
     monkeypatch.setattr(replica_module, "_RECEIPT_CHECK_INTERVAL", 0.01)
-    replica = start()
+    replica = start(holds_after_loss=False)
     assert value_of(replica.increment(by=6)) == 6
     store.put(total_key(""), b"3")
     with store.lock:
@@ -242,7 +243,7 @@ def test_skipped_numbers_are_not_shown_as_load(start):
 
 
 def test_count_survives_empty_etcd_if_replica_remembers(start, store, monkeypatch):
-    """If the record is also lost and there is no backup, the controller treats this as a first start."""
+    """If the record and the stack's state are also lost, the controller treats this as a first deployment."""
     monkeypatch.setattr(replica_module, "_RECEIPT_CHECK_INTERVAL", 0.01)
     monkeypatch.setattr(recovery, "HUNG_REPLICA_TIMEOUT", 0.1)
     replica = start()
@@ -251,6 +252,8 @@ def test_count_survives_empty_etcd_if_replica_remembers(start, store, monkeypatc
         store.restore(Snapshot(1, {}, frozenset()))
         store.put(EPOCH, b"1 0 0 0")
     wait_until(lambda: replica.count_epoch > 1)
+    assert replica.increment().result(timeout=60) == Hold(replica.count_epoch, HoldReason.LOSS)
+    holding.resume(replica.epoch_state)
     assert value_of(replica.increment()) == 7
 
 

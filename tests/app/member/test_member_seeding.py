@@ -76,6 +76,23 @@ def test_count_epoch_changes_if_unknown_or_going_back(monkeypatch, stored, back,
     assert etcd.write.call_args.args == ({"epoch": expected},)
 
 
+@pytest.mark.parametrize(
+    ("order", "stored", "expected"),
+    [
+        (Begin(1, "token", "", 0, 0, is_first=True), {}, None),
+        (Begin(1, "token", "", 0, 0), {}, "0 0 empty"),
+        (Begin(5, "token", OWN_DATA, 4, 0), {"epoch": b"4 2 00"}, "0 2"),
+        (Begin(5, "token", OWN_DATA, 4, 0, back=True), {"epoch": b"4 2 00"}, "0 2"),
+        (Begin(5, "token", OWN_DATA, 4, 0), {"epoch": b"4 2 00", "resumed": b"0 1"}, None),
+    ],
+    ids=["first deployment", "empty", "restore", "rollback", "on hold already"],
+)
+def test_restore_accepts_only_the_old_count_epoch(order, stored, expected):
+    etcd = Mock(**{"read_prefix.return_value": []}, read=lambda key: stored.get(key, b""))
+    seeding.write_epoch(etcd, order, 60)
+    assert etcd.write.call_args.args[0].get("resumed") == expected
+
+
 def test_unreadable_journal_prevents_new_epoch(server, tmp_path, monkeypatch):
     """Otherwise the increments since the snapshot would be lost."""
     server.answers |= {"GET /files/a": Answer(b"database"), "GET /journals/a": Answer(status=503)}

@@ -77,13 +77,14 @@ class FakeDeployment(InMemoryKube):
         answer = {"header": {"revision": 9}, "kvs": pairs, "count": len(listed), "more": page != listed}
         return json.dumps({field: value for field, value in answer.items() if value})  # etcdctl omits empty fields
 
-    def add_pod(self, workload, local_port, *, number=1, state="running"):
+    def add_pod(self, workload, local_port, *, number=1, state="running", env=None):
         """Add a pod whose container has this state. The command's connections to the pod go to `local_port`."""
         name = f"{workload}-{number}"
         metadata = {"namespace": NAMESPACE, "name": name, "labels": labels(workload, "any")}
         containers = [{"name": "sidecar", "state": {"running": {}}}, {"name": workload, "state": {state: {}}}]
         status = {"conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": containers}
-        spec = {"containers": [{"name": workload, "env": [{"name": "LOOPBACK_PORT", "value": "8083"}]}]}
+        variables = [{"name": name, "value": value} for name, value in {"LOOPBACK_PORT": "8083", **(env or {})}.items()]
+        spec = {"containers": [{"name": workload, "env": variables}]}
         self.put({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": status})
         self.ports |= {(NAMESPACE, name, port): local_port for port in (8080, 8083)}
 

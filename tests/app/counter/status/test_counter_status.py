@@ -49,6 +49,7 @@ def test_status_has_replicas_members_controller_and_backup(replica, store, reade
     assert answer == {
         "count": 1,
         "epoch": 1,
+        "hold": None,
         "troubles": [
             MEMBER_DID_NOT_ANSWER,
             repair_hint("sold").replace(" -- ", f" --namespace {SETTINGS.namespace} -- "),
