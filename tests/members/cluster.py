@@ -117,8 +117,13 @@ class Cluster:
         self.wait_until_healthy()
         write_first_epoch(self.members[0].endpoint)
 
-    def restart_from_snapshot(self, snapshot: Path, epoch: int) -> None:
-        """Delete all data, and begin an epoch with a snapshot.
+    def save_snapshot(self, file: Path) -> Path:
+        with MemberClient(self.members[0].endpoint) as member, file.open("wb") as parts:
+            parts.writelines(member.snapshot())
+        return file
+
+    def restart_from_snapshot(self, snapshot: Path, epoch: int, *, back: bool = False) -> None:
+        """Delete all data, and begin an epoch with a snapshot. `back` is like `--count back`.
 
         All members restore the same file. This is faster than in a deployment, where the others join the first member.
         """
@@ -127,7 +132,7 @@ class Cluster:
         founder = FirstMember("alone", "http://localhost:2380", "alone")
         run(restore(snapshot, data_dir, founder, 0))
         with run_standalone(data_dir, founder, None) as etcd:
-            write_epoch(etcd, Begin(epoch, "", "", epoch - 1, 0), etcd.revision())
+            write_epoch(etcd, Begin(epoch, "", snapshot.name, epoch - 1, 0, back=back), etcd.revision())
             etcd.save_snapshot(seeded_snapshot)
         shutil.rmtree(data_dir)
         token = f"--initial-cluster-token={uuid.uuid4()}"

@@ -9,10 +9,13 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
+from functools import cached_property
+from types import SimpleNamespace
 
 from aetcd.rpc import KeyValue, RangeRequest
 
 from chaos import history
+from counter.http.loopback_port import serve_loopback
 from counter.metrics import Metrics
 from counter.protocol.inbox import IncrementFailure
 from counter.protocol.queries import total_query
@@ -21,11 +24,16 @@ from etcd import keys
 from etcd.client import EtcdClient
 from etcd.endpoints import Endpoint
 from etcd.errors import EtcdUnavailableError
+from service.holds import Hold
 from tests.app.counter.replica_settings import SETTINGS
 from tests.members.cluster import TIMEOUT, wait_until
+from tests.ports import unused_port
 
 # Seconds between two reads by the same client.
 FETCH_INTERVAL = 0.02
+
+# The `failure` of an answer on hold.
+ON_HOLD = "on hold"
 
 
 @dataclass(frozen=True)
@@ -52,6 +60,10 @@ class History:
     answers: list[Answer] = field(default_factory=list)
     fetches: list[Answer] = field(default_factory=list)
 
+    def highest_values(self) -> dict[str, int]:
+        """Return the highest value that the clients have received for each counter."""
+        return {answer.counter: answer.value for answer in sorted(self.answers, key=lambda answer: answer.value)}
+
     def check(self, before: int, after: int, name: str = "") -> None:
         """Check all values of a counter, whose total went from `before` to `after`: none may be wrong or lost."""
         answers = [answer for answer in [*self.answers, *self.fetches] if answer.counter == name]
@@ -65,6 +77,13 @@ class RunningReplica:
 
     replica: Replica
     etcd: EtcdClient
+
+    @cached_property
+    def loopback_port(self) -> int:
+        """The replica's loopback port, without `/status`. It is served from its first use until the process exits."""
+        port = unused_port()
+        serve_loopback(port, SimpleNamespace(replica=self.replica))
+        return port
 
     def member_id(self) -> int:
         """Return the ID of the member that answers this replica."""
@@ -187,6 +206,8 @@ def increment(replica: Replica, number: int = 0, name: str = "", by: int = 1, ke
     answer = Answer(key or uuid.uuid4().hex, sent_at, time.monotonic(), by=by, replica=number, counter=name, key=key)
     if isinstance(outcome, int):
         return replace(answer, value=outcome, count_epoch=replica.count_epoch)
+    if isinstance(outcome, Hold):
+        return replace(answer, may_count=False, failure=ON_HOLD)
     return replace(answer, may_count=outcome is not IncrementFailure.NOT_COUNTED, failure=outcome.value)
 
 

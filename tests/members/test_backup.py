@@ -13,7 +13,6 @@ from falcon.testing import TestClient
 from backup.api import create_app
 from backup.problems import SnapshotError
 from cli.__main__ import main
-from cli.deployed.losses import RAISE_ADVICE
 from etcd import keys
 from etcd.client import EtcdClient
 from etcd.errors import EtcdUnavailableError
@@ -236,7 +235,7 @@ def test_restore_names_the_counters_that_go_back(start_cluster, start_backup, mo
         result = CliRunner().invoke(main, words, catch_exceptions=False)
 
     assert result.stderr.splitlines()[1:15] == [
-        RAISE_ADVICE,
+        "If increments may be lost, nothing is counted afterwards until you resume counting.",
         f"These counters in namespace {NAMESPACE} of context prod are ahead of the snapshot:",
         "  added             5 now,   0 in the snapshot",
         "  credit-notes    351 now, 311 in the snapshot",

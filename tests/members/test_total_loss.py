@@ -6,8 +6,8 @@ from contextlib import ExitStack, closing
 
 import pytest
 
-from etcd.member import MemberClient
 from tests.members.cluster import TIMEOUT, wait_until
+from tests.members.holds import assert_no_hold
 from tests.members.load import Load, increment, running_replicas, total_of
 from tests.members.pausable_replica import pausable_replica
 from tests.members.proxy import Proxy
@@ -15,15 +15,9 @@ from tests.members.proxy import Proxy
 COUNTERS = ["", "a", "b"]
 
 
-def take_snapshot(cluster, file):
-    with MemberClient(cluster.members[0].endpoint) as member, file.open("wb") as parts:
-        parts.writelines(member.snapshot())
-    return file
-
-
 def lose_data(cluster, folder, epoch, rng, before_loss):
     """Take a snapshot, lose the increments after it, and begin an epoch with the snapshot."""
-    snapshot = take_snapshot(cluster, folder / f"{epoch}.db")
+    snapshot = cluster.save_snapshot(folder / f"{epoch}.db")
     time.sleep(rng.uniform(0.0, 1.0))
     before_loss()
     for member in cluster.members:
@@ -55,6 +49,7 @@ def test_returned_values_survive_loss_of_etcd_data(start_cluster, tmp_path, seed
             load.wait_for_progress()
         pausable.wait_for_progress()
         pausable.stop()
+        assert_no_hold(running, load.history.answers)
     assert len({answer.count_epoch for answer in load.history.answers if answer.value}) == 1
     for counter in COUNTERS:
         load.history.check(0, total_of(cluster.endpoints, counter), counter)
@@ -69,7 +64,7 @@ def test_unseen_replica_causes_duplicate_in_count_epoch(start_cluster, tmp_path)
         running_replicas([proxy.endpoint], count=1, timeout=TIMEOUT) as [survivor],
     ):
         assert increment(survivor.replica).value == 1
-        snapshot = take_snapshot(cluster, tmp_path / "stale.db")
+        snapshot = cluster.save_snapshot(tmp_path / "stale.db")
         proxy.mute()
         with running_replicas(cluster.endpoints, count=1, timeout=TIMEOUT) as [unseen]:
             lost = [increment(unseen.replica) for _ in range(5)]

@@ -16,6 +16,7 @@ from etcd import keys
 from etcd.client import EtcdClient
 from etcd.operations import delete
 from local.garage import BUCKET, running_garage
+from service.holds import HoldReason
 from service.web import call, response_body
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.healing.deployment import BACKUP_METRICS_URL, BACKUP_URL, NAMESPACE, unpack_format
@@ -24,6 +25,7 @@ from tests.members.healing.steps import (
     ENDPOINTS,
     count,
     count_each,
+    end_hold,
     epoch_of,
     is_running,
     lose_all_data,
@@ -32,6 +34,7 @@ from tests.members.healing.steps import (
     wait_until_healthy,
     wait_until_uploaded,
 )
+from tests.members.holds import raise_and_resume
 from tests.members.load import increment, running_replicas, total_of
 from tests.monitoring.promtool import alert_errors
 
@@ -91,9 +94,14 @@ def _restore(deployment, kind=RequestKind.CONTINUE, **arguments):
     wait_until(lambda: deployment.kubernetes.record.open_request is None, "the restore is done", timeout=2 * TIMEOUT)
 
 
-def _assert_continues_from(deployment, *histories):
-    """Check that each counter continues from its largest value in a new count epoch, and that uploads work again."""
+def _assert_continues_from(deployment, *histories, is_resumed=False):
+    """Check that each counter continues from its largest value in a new count epoch, and that uploads work again.
+
+    Unless the scenario `is_resumed` already, counting must be on hold first, and no counter may need a raise.
+    """
     largest = {name: max(values.get(name, 0) for values, _ in histories) for name in ("orders", "invoices")}
+    if not is_resumed:
+        assert end_hold(largest) == {}
     values, count_epoch = _count_and_upload(deployment, orders=1, invoices=1)
     assert values == {name: value + 1 for name, value in largest.items()}
     assert count_epoch > max(count_epoch for _, count_epoch in histories)
@@ -185,7 +193,7 @@ def fail_back_without_bucket(deployment, rng):
         garage.stop()
         _deploy_again(deployment)
         wait_until_healthy(deployment)
-        assert (epoch_of(deployment), total_of(ENDPOINTS, "invoices")) == (1, 10)
+        assert (epoch_of(deployment), count_each(invoices=1)[0]) == (1, {"invoices": 11})
         garage.start()
         wait_until(lambda: deployment.bucket().get("has_other_history"), "backup has read the bucket")
         _restore(deployment)
@@ -212,14 +220,16 @@ def fail_back_to_snapshot(deployment, rng):
         _deploy_again(deployment)
         wait_until_healthy(deployment)
         _restore(deployment)
-        assert count_each(orders=1)[0] == {"orders": 11}
+        assert end_hold({"orders": 100}) == {"orders": 10}
+        assert count_each(orders=1)[0] == {"orders": 101}
 
 
 def _recover_with_wrong_prefix(deployment):
-    """Lose the deployment, redeploy with a wrong prefix, and send increments. Returns both histories."""
+    """Lose the deployment, redeploy with a wrong prefix, resume without a raise, and count. Returns both histories."""
     real = _count_and_upload(deployment, orders=100, invoices=1, refunds=3)
     lose_all_data(deployment)
     _deploy_again(deployment, OFFSITE_URL=f"s3://{BUCKET}/typo")
+    end_hold({}, HoldReason.EMPTY)
     return real, _count_and_upload(deployment, orders=1, invoices=5, refunds=1)
 
 
@@ -237,10 +247,11 @@ def mistyped_prefix(deployment, rng):
             deployment.restart_backup(OFFSITE_URL=f"s3://{BUCKET}")
             _wait_for_advice(deployment)
             _restore(deployment)
-            wait_until(lambda: running.replica.count_epoch > first.count_epoch, "another count epoch begins")
+            assert raise_and_resume([running], {"refunds": 3}) == {}
+            assert running.replica.count_epoch > first.count_epoch
             assert increment(running.replica, name="refunds").value == 4
             assert increment(running.replica, name="tickets", key="a").value == first.value
-        _assert_survives_loss(deployment, _assert_continues_from(deployment, *histories))
+        _assert_survives_loss(deployment, _assert_continues_from(deployment, *histories, is_resumed=True))
 
 
 def mistyped_prefix_and_restore(deployment, rng):
@@ -273,10 +284,11 @@ def promoted_rehearsal(deployment, rng):
     make_link()
     with running_garage(deployment.folder / "garage", SHARED_HOST) as garage:
         lose_all_data(deployment)
-        with second_deployment(garage.backup_variables()) as count_in_production:
+        with second_deployment(garage.backup_variables(), is_first=True) as count_in_production:
             count_in_production(orders=10)
             variables = {"OFFSITE_OWNER": "ha-counter/rehearsal", "OFFSITE_READ_ONLY": "true"}
             _deploy_again(deployment, **garage.backup_variables() | variables)
+            assert end_hold({"orders": 10}) == {}
             rehearsed = count_each(orders=1, invoices=5)
             assert rehearsed[0]["orders"] == 11
             production = count_in_production(orders=290)
@@ -290,7 +302,8 @@ def promoted_rehearsal(deployment, rng):
 def _lost_without_bucket(deployment, garage):
     """Lose all volumes, but not the record, while the bucket is unreachable. The block restores other data.
 
-    Afterwards, the bucket is reachable again. Its history must be reported, and must survive a merge.
+    The block also ends the hold. Afterwards, the bucket is reachable again. Its history must be reported, and must
+    survive a merge.
     """
     real = _count_and_upload(deployment, orders=300)
     garage.stop()
@@ -312,6 +325,7 @@ def empty_without_bucket(deployment, rng):
     """The operator runs `restore --empty` while the bucket is unreachable."""
     with _with_bucket(deployment) as garage, _lost_without_bucket(deployment, garage):
         _restore(deployment, RequestKind.EMPTY, back=False)
+        end_hold({}, HoldReason.EMPTY)
 
 
 def file_without_bucket(deployment, rng):
@@ -323,6 +337,7 @@ def file_without_bucket(deployment, rng):
         with _lost_without_bucket(deployment, garage):
             upload = json.loads(response_body(Request(f"{BACKUP_URL}/files", content, method="PUT"), TIMEOUT))
             _restore(deployment, RequestKind.SNAPSHOT, snapshot=upload["name"], back=False)
+            end_hold({})
 
 
 def stored_bucket(deployment, rng):
@@ -335,6 +350,7 @@ def stored_bucket(deployment, rng):
         lose_all_data(deployment)
         _deploy_again(deployment, **garage.backup_variables())
         with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:
+            assert raise_and_resume([running], expected["totals"]) == {}
             for name, values in expected["keys"].items():
                 assert {key: increment(running.replica, name=name, key=key).value for key in values} == values
             for name, total in expected["totals"].items():
@@ -362,13 +378,15 @@ def incomplete_bucket(deployment, rng):
             lose_all_data(deployment)
             objects.delete([piece["path"] for piece in lost_pieces])
             _deploy_again(deployment)
-            wait_until(lambda: running.replica.count_epoch > last.count_epoch, "another count epoch begins")
+            behind = raise_and_resume([running], {"invoices": 2, "orders": 1})
+            assert behind == {}, "the replica has not merged what the lost piece had"
+            assert running.replica.count_epoch > last.count_epoch
             last = count_and_upload(running.replica, "orders")
-            assert last.value == 2, "the replica has not merged what the lost piece had"
         lose_all_data(deployment)
         for snapshot in objects.list("snapshots", offset="snapshots/E000002").collect():
             objects.put(snapshot["path"], b"damaged")
         _deploy_again(deployment)
+        assert end_hold({"invoices": 2, "orders": 2}) == {}
         assert count(1).count_epoch > last.count_epoch
         assert (total_of(ENDPOINTS, "invoices"), total_of(ENDPOINTS, "orders"), epoch_of(deployment)) == (2, 2, 3)
 

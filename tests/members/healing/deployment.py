@@ -18,7 +18,7 @@ import tarfile
 import threading
 import time
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
 from pathlib import Path
@@ -122,6 +122,7 @@ class FakeKubernetes:
     `volume_size`: the size of each new volume in bytes. Volumes are ext4 file systems, as on a cloud's disks.
     `extra_environment`: additional environment variables for all members' containers, which apply from their next
     start.
+    `has_first_record`: whether the record is the one that the stack created first.
     """
 
     namespace = NAMESPACE
@@ -129,6 +130,7 @@ class FakeKubernetes:
     def __init__(self, folder, size, volume_size):
         self.replicas = self.members_wanted = size
         self.record, self.version, self.scale_version = Record(), 1, 1
+        self.has_first_record = True
         self.pods, self.volumes = {}, {}
         self.extra_environment, self.volume_size = {"QUOTA": str(quota(volume_size))}, volume_size
         self.lock = threading.RLock()
@@ -139,7 +141,7 @@ class FakeKubernetes:
 
     def read_record(self):
         with self.lock:
-            return self.record, str(self.version)
+            return replace(self.record, is_first_of_stack=self.has_first_record), str(self.version)
 
     def write_record(self, record, version, writer):
         with self.lock:
@@ -260,6 +262,11 @@ class FakeKubernetes:
         with self.lock:
             self.volumes[member].is_terminating = True
         self.delete_pod(member, kill=True)
+
+    def lose_record(self):
+        """Lose the record, and create an empty one, as the next `pulumi up` does."""
+        with self.lock:
+            self.record, self.version, self.has_first_record = Record(), self.version + 1, False
 
     def copy_volume(self, member):
         """Return a folder with a point-in-time copy of a volume, like a disk snapshot."""

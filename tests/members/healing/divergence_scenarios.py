@@ -32,6 +32,7 @@ from tests.members.healing.steps import (
     wait_until_healthy,
     wait_until_restored,
 )
+from tests.members.holds import raise_and_resume
 from tests.members.load import Load, increment, retry, running_replicas, total_of
 
 # Seconds between two increments of each of six clients.
@@ -106,7 +107,10 @@ def _use_deployed_check(deployment):
 
 @contextmanager
 def _damaged(deployment, member, *, runs_ahead, counters=("", "orders")):
-    """Stop the controller, damage a member, and yield replicas whose clients count. Then check what they received."""
+    """Stop the controller, damage a member, and yield replicas whose clients count.
+
+    Afterwards, end the hold, and check what the clients received.
+    """
     crashes, epoch = [], epoch_of(deployment)
     with (
         patch.object(threading, "excepthook", crashes.append),
@@ -121,6 +125,7 @@ def _damaged(deployment, member, *, runs_ahead, counters=("", "orders")):
             yield running
             started_at = time.monotonic()
             wait_until(lambda: epoch_of(deployment) > epoch, "another epoch begins")
+            assert raise_and_resume(running, load.history.highest_values()) == {}
             load.wait_for_progress(1)
             print(f"counts again after {time.monotonic() - started_at:.1f} s")
             wait_until_healthy(deployment)

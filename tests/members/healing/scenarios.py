@@ -19,10 +19,11 @@ from aetcd import rpc
 
 from chaos.history import longest_gap
 from controller.facts import PREVIOUS_ETCD
-from controller.record import Record, RequestKind
+from controller.record import RequestKind
 from etcd.errors import EtcdUnavailableError
 from etcd.member import MemberClient
 from member.data_dir import database_in
+from service.holds import HoldReason
 from tests.members.cluster import wait_until
 from tests.members.healing.bucket_scenarios import BUCKET_SCENARIOS
 from tests.members.healing.corruption_scenarios import CORRUPTION_SCENARIOS
@@ -39,6 +40,7 @@ from tests.members.healing.steps import (
     count,
     counting,
     data_epoch_of,
+    end_hold,
     epoch_of,
     fill_volume,
     has_leader,
@@ -51,6 +53,7 @@ from tests.members.healing.steps import (
     wait_until_restored,
     wait_until_saved,
 )
+from tests.members.holds import assert_no_hold, raise_and_resume
 from tests.members.load import increment, running_replicas, total_of
 from tools import etcd_programs
 
@@ -106,7 +109,7 @@ def volumes_and_record_lost(deployment, rng):
     with counting() as clients:
         wait_until_saved(deployment, clients)
         deployment.stop_controller()
-        deployment.kubernetes.write_record(Record(), str(deployment.kubernetes.version), "")
+        deployment.kubernetes.lose_record()
         lose_volumes(deployment, *range(3))
         deployment.start_controller()
         wait_until_restored(deployment, clients, "all volumes and the record")
@@ -114,13 +117,14 @@ def volumes_and_record_lost(deployment, rng):
 
 
 def lost_deployment(deployment, rng):
-    """Everything is lost, and there is no bucket. The count begins at 1 again, but in a later count epoch."""
+    """Everything is lost, and there is no bucket. The deployment begins empty, on hold, in a later count epoch."""
     last = count(10)
     lose_all_data(deployment)
     deployment.start_backup()
     deployment.start_controller()
+    assert end_hold({"": last.value}, HoldReason.EMPTY) == {"": 0}
     first = count(1)
-    assert (first.value, epoch_of(deployment)) == (1, 1)
+    assert (first.value, epoch_of(deployment)) == (11, 1)
     assert first.count_epoch > last.count_epoch
 
 
@@ -178,9 +182,10 @@ def _copy_volumes(deployment, rng):
 
 
 def _assert_continues(deployment, total, last):
-    """Check that counting continues from `total`, in a later count epoch than `last`, and that members are healthy."""
+    """Check that counting is on hold at `total`, and then continues after `last`, in a later count epoch."""
+    assert end_hold({"": last.value}) == ({"": total} if total < last.value else {})
     first = count(1)
-    assert first.value == total + 1, first
+    assert first.value == last.value + 1, first
     assert first.count_epoch > last.count_epoch
     wait_until_healthy(deployment)
     assert_equal_data()
@@ -356,19 +361,21 @@ def _open_previous_format(deployment):
     wait_until_healthy(deployment)
     assert epoch_of(deployment) == 1
     with running_replicas(ENDPOINTS, count=1, timeout=60) as [running]:
+        assert_no_hold([running])
         assert {key: increment(running.replica, key=key).value for key in expected["keys"]} == expected["keys"]
         assert increment(running.replica).value == expected["count"] + 1
     # Now lose everything except the snapshot volume, which is reset to its original state.
     deployment.stop_controller()
     deployment.stop_backup()
     deployment.unpack_snapshots()
-    deployment.kubernetes.write_record(Record(), str(deployment.kubernetes.version), "")
+    deployment.kubernetes.lose_record()
     lose_volumes(deployment, *range(3))
     deployment.start_backup()
     deployment.start_controller()
     wait_until_healthy(deployment)
     assert epoch_of(deployment) == 2
     with running_replicas(ENDPOINTS, count=1, timeout=60) as [running]:
+        assert raise_and_resume([running], {"": expected["count"]}) == {}
         assert {key: increment(running.replica, key=key).value for key in expected["keys"]} == expected["keys"]
         assert increment(running.replica).value == expected["count"] + 1
     assert total_of(ENDPOINTS) == expected["count"] + 1

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from tests.members.healing.deployment import PROGRAMS, Deployment, isolate
-from tests.members.healing.steps import count_each, wait_until_uploaded
+from tests.members.healing.steps import count_each, end_hold, wait_until_uploaded
 
 # The address of this process's end of the link to the second deployment. The bucket's server listens there.
 SHARED_HOST = "10.98.0.1"
@@ -30,14 +30,16 @@ def make_link():
 
 
 @contextmanager
-def second_deployment(backup_variables):
+def second_deployment(backup_variables, *, is_first=False):
     """Run a deployment with these backup service variables during the block. A scenario can call this only once.
+
+    The deployment must begin on hold, and is then resumed, unless it `is_first`, with an empty bucket.
 
     Yields a function that increments counters, and waits for the upload. Its keyword arguments give the number of
     increments for each counter. It returns each counter's last value, and the count epoch.
     """
     isolated = ["nsenter", f"--net=/run/netns/{_NETWORK}", "unshare", "--mount", "--pid", "--fork", "--kill-child"]
-    command = [*isolated, "--mount-proc", sys.executable, "-m", __name__, json.dumps(backup_variables)]
+    command = [*isolated, "--mount-proc", sys.executable, "-m", __name__, json.dumps([backup_variables, is_first])]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
 
         def count_and_upload(**increments):
@@ -55,10 +57,12 @@ def count_elsewhere(backup_variables, **increments):
 
 
 def main():
-    backup_variables = json.loads(sys.argv[1])
+    backup_variables, is_first = json.loads(sys.argv[1])
     folder = Path(tempfile.mkdtemp(prefix="second-"))
     isolate(PROGRAMS, folder)
     deployment = Deployment(folder, **backup_variables)
+    if not is_first:
+        end_hold({})
     for line in sys.stdin:
         result = count_each(**json.loads(line))
         if "OFFSITE_READ_ONLY" in backup_variables:

@@ -20,6 +20,7 @@ from tests.members.healing.steps import (
     ENDPOINTS,
     assert_equal_data,
     count,
+    end_hold,
     epoch_of,
     fill_volume,
     lose_volumes,
@@ -27,7 +28,6 @@ from tests.members.healing.steps import (
     member_id_of,
     wait_until_healthy,
 )
-from tests.members.load import total_of
 
 
 def full_512_mebibytes(deployment, rng):
@@ -59,6 +59,7 @@ def _heal_when_full(deployment, rng):
 
         lose_volumes(deployment, rng.randrange(3))
         wait_until_healthy(deployment)
+        assert end_hold({"": total}) == {}
         total += 1
         assert count(1).value == total
         for endpoint in ENDPOINTS[:3]:
@@ -89,7 +90,8 @@ def restore_without_space(deployment, _rng):
     for file in files:
         file.unlink()
     wait_until_healthy(deployment)
-    assert total_of(ENDPOINTS) == total
+    assert end_hold({"": total}) == {}
+    assert count(1).value == total + 1
 
 
 def _take_snapshot():

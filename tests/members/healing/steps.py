@@ -5,14 +5,14 @@ import os
 import shutil
 import socket
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 
 from aetcd import rpc
 
-from controller.record import ManualRequest, Record, RequestKind
+from controller.record import ManualRequest, RequestKind
 from etcd import keys
 from etcd.channel import call
 from etcd.endpoints import Endpoint
@@ -21,8 +21,10 @@ from etcd.member import MemberClient
 from member.addresses import CLIENT_PORT, PEER_PORT
 from member.data_dir import epoch_of as data_epoch
 from member.data_dir import revision_in
+from service.holds import HoldReason
 from tests.members.cluster import TIMEOUT, MemberProcess, wait_until
 from tests.members.healing.deployment import Deployment
+from tests.members.holds import assert_no_hold, raise_and_resume
 from tests.members.load import Answer, Load, RunningReplica, all_keys, increment, running_replicas, total_of
 
 ENDPOINTS = [Endpoint(f"etcd{member}", 2379) for member in range(5)]
@@ -39,7 +41,7 @@ class CountingClients:
 
     def __init__(self, load: Load, running: Sequence[RunningReplica]) -> None:
         self.load = load
-        self._running = running
+        self.running = running
 
     def wait_for_progress(self, description: str, timeout: float = TIMEOUT) -> float:
         """Wait until a client receives a value, and return how long that took."""
@@ -56,12 +58,12 @@ class CountingClients:
         """Check that no value was lost or returned twice, and that the count epoch has never changed."""
         self.load.history.check(0, total_of(ENDPOINTS))
         count_epochs = {answer.count_epoch for answer in self.load.history.answers if answer.value}
-        assert len(count_epochs | {one.replica.count_epoch for one in self._running}) == 1
+        assert len(count_epochs | {one.replica.count_epoch for one in self.running}) == 1
 
 
 @contextmanager
 def counting() -> Iterator[CountingClients]:
-    """Run three replicas and their clients during the block, then check all values.
+    """Run three replicas and their clients during the block, then check all values, and that there was no hold.
 
     Some of the clients use idempotency keys.
     """
@@ -73,13 +75,19 @@ def counting() -> Iterator[CountingClients]:
         clients = CountingClients(load, running)
         yield clients
         load.wait_for_progress()
+        assert_no_hold(running, load.history.answers)
     clients.check()
 
 
 def count(times: int) -> Answer:
-    """Increment on a new replica, then stop it so that no replica remembers the count. Returns the last answer."""
+    """Increment on a new replica, then stop it so that no replica remembers the count. Returns the last answer.
+
+    Counting must not be on hold.
+    """
     with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:
-        return [increment(running.replica) for _ in range(times)][-1]
+        answers = [increment(running.replica) for _ in range(times)]
+        assert_no_hold([running], answers)
+    return answers[-1]
 
 
 def count_each(**increments: int) -> tuple[dict[str, int], int]:
@@ -89,7 +97,14 @@ def count_each(**increments: int) -> tuple[dict[str, int], int]:
     """
     with running_replicas(ENDPOINTS, count=1, timeout=2 * TIMEOUT) as [running]:
         answers = [increment(running.replica, name=name) for name, times in increments.items() for _ in range(times)]
+        assert_no_hold([running], answers)
     return {answer.counter: answer.value for answer in answers}, answers[-1].count_epoch
+
+
+def end_hold(highest: Mapping[str, int], reason: HoldReason = HoldReason.LOSS) -> dict[str, int]:
+    """Run `raise_and_resume` with a new replica, and stop that replica."""
+    with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as running:
+        return raise_and_resume(running, highest, reason)
 
 
 def lose_volumes(deployment: Deployment, *members: int) -> None:
@@ -115,7 +130,7 @@ def lose_all_data(deployment: Deployment) -> None:
     deployment.stop_controller()
     deployment.stop_backup()
     shutil.rmtree(deployment.folder / "snapshots")
-    deployment.kubernetes.write_record(Record(), str(deployment.kubernetes.version), "")
+    deployment.kubernetes.lose_record()
     lose_volumes(deployment, *range(3))
 
 
