@@ -1,11 +1,14 @@
 """A user of `ha-counter`, with real members and a real replica."""
 
 from contextlib import contextmanager
+from types import SimpleNamespace
 from unittest.mock import patch
+from urllib.parse import urlsplit
 
 import requests
 from click.testing import CliRunner
 
+from chaos.clients import incrementing
 from cli.__main__ import main
 from tests.cli.deployed.fake_deployment import FakeDeployment
 from tests.members.cluster import TIMEOUT
@@ -29,11 +32,15 @@ class Operator:
     def raise_all(self, highest):
         return self.run("raise", "--file=-", "--yes", stdin="".join(f'"{name}",{highest[name]}\n' for name in highest))
 
+    def request(self, method, path, **options):
+        """Send a request to the replica's client port, and return the response."""
+        return requests.request(method, self.url + path, timeout=TIMEOUT, **options)
+
     def increment(self, name):
-        return requests.post(f"{self.url}/increment/{name}".rstrip("/"), timeout=TIMEOUT).json()["value"]
+        return self.request("POST", f"/increment/{name}".rstrip("/")).json()["value"]
 
     def totals(self):
-        counters = requests.get(f"{self.url}/counters", timeout=TIMEOUT).json()["counters"]
+        counters = self.request("GET", "/counters").json()["counters"]
         return {each["name"]: each["value"] for each in counters}
 
 
@@ -45,3 +52,10 @@ def operator_of_new_replica(cluster, **variables):
         operator = Operator(cluster, url, port)
         with patch("cli.deployment.Kube", lambda *_: operator.kube):
             yield operator
+
+
+def clients_of(url):
+    """Return a context manager with four clients that increment at this URL. Two of them retry with their keys."""
+    address = urlsplit(url)
+    system = SimpleNamespace(addresses=[address.hostname], port=address.port, headers={}, pause=0.005, timeout=TIMEOUT)
+    return incrementing(system, 4, keyed=2)

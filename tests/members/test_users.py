@@ -20,9 +20,11 @@ from member.data_dir import DataDir
 from member.messages import OWN_DATA, Begin
 from member.standalone_etcd import run_standalone
 from service.epochs import parse_epoch
+from service.holds import HoldReason
 from tests.app.identities import Identities
 from tests.members import cluster
 from tests.members.cluster import wait_until
+from tests.members.holds import hold, raise_and_resume
 from tests.members.load import increment, retry, running_replicas
 from tests.ports import unused_ports
 
@@ -82,6 +84,17 @@ def test_counter_role_can_only_count(member):
                 running.etcd.transact(put(key))
         with pytest.raises(EtcdRefusedError, match="permission denied"):
             running.etcd.read(RangeRequest(key=b"\0", range_end=b"\0"))
+
+
+def test_counter_role_can_hold_raise_and_resume(member):
+    with MemberClient(member.endpoint_for("controller")) as controller:
+        set_up_users(controller.auth)
+
+    with running_replicas([member.endpoint_for("counter")], count=1) as [running]:
+        assert increment(running.replica).value == 1
+        hold(running)
+        assert raise_and_resume([running], {"": 8}, HoldReason.MANUAL) == {"": 1}
+        assert increment(running.replica).value == 9
 
 
 def test_unknown_client_is_refused_once_users_exist(member):
