@@ -4,6 +4,9 @@ The command creates a local cluster with three zones, and destroys it afterwards
 and are restarted, nodes and zones are disconnected, volumes are lost, data are corrupted, and members are added and
 removed. Finally, the whole deployment is lost, and is recovered from a bucket.
 
+A fault that loses increments must put counting on hold, and no other fault may. The command then raises the counters
+and resumes counting, while the clients keep sending increments. No client may ever get a duplicate.
+
 After each fault, the command prints the time until the system was healthy again, the longest time without a successful
 increment, the number of failed requests, and how many seconds of increments were lost. The goals are in parentheses.
 The command fails if a goal is missed, or if the count is not exact. Running all faults takes 30 minutes.

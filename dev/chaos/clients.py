@@ -121,7 +121,7 @@ class _Client:
             status, body = response.status, response.read()
             if status == http.client.OK:
                 value, epoch = int(json.loads(body)["value"]), int(response.getheader("X-Count-Epoch") or 0)
-            may_count = status != http.client.TOO_MANY_REQUESTS and b"not counted" not in body
+            may_count = b'"not_counted"' not in body
         except OSError, http.client.HTTPException:
             pass  # the request failed, so `value` stays 0
         self._requests += 1

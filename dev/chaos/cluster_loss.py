@@ -50,13 +50,13 @@ def with_bucket(system: System) -> Iterator[System]:
             "offsiteSecretAccessKey": server.secret_access_key,
         }
         project = copy_project(system.project, Path(folder, "project"), system.target.config.stack, settings)
-        _deploy(system, project)
+        deploy(system, project)
         _wait_for_copy(system)
         yield replace(system, bucket=Bucket(server, project))
-        _deploy(system, system.project)
+        deploy(system, system.project)
 
 
-def _deploy(system: System, project: Path) -> None:
+def deploy(system: System, project: Path) -> None:
     """Do what `make up` does in a project's folder."""
     options = f"--cluster={system.layout.name}", f"--stack={system.target.config.stack}"
     commands.run([python_of(project), "-m", "ops.stack", "up", *options], cwd=project)
@@ -87,8 +87,8 @@ def lose_cluster(system: System, outage: float = 0) -> float:
             _wait_for_copy(system)
         else:
             time.sleep(random.uniform(*_COUNTING_TIME))
-        _delete_namespaces(system)
-    _deploy(system, system.bucket.project)
+        delete_namespaces(system)
+    deploy(system, system.bucket.project)
     restored = wait_for("the restored total", lambda: system.get_json(f"/fetch/{WITNESS}"))
     return seconds_lost(answered(answers), restored["value"])
 
@@ -99,7 +99,7 @@ def seconds_lost(values: Sequence[Answer], restored_total: int) -> float:
     return values[-1].ended_at - (kept[-1].ended_at if kept else values[0].sent_at)
 
 
-def _delete_namespaces(system: System) -> None:
+def delete_namespaces(system: System) -> None:
     """Delete both namespaces, and wait until their volumes are gone. Pods get no chance to save or upload data."""
     parts = (system, system.nfs)
     namespaces = [part.namespace for part in parts]

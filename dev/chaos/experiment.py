@@ -3,13 +3,14 @@
 import json
 import time
 from collections import Counter
+from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from chaos.clients import incrementing
 from chaos.faults import Fault
-from chaos.history import Answer, answered, examine, longest_gap
+from chaos.history import Answer, Verdict, answered, examine, examine_with_hold, longest_gap
 from chaos.system import POD_COUNTS, System
 from tools.waiting import wait_for
 
@@ -56,12 +57,20 @@ class Measurement:
 
 
 @dataclass(frozen=True)
+class _EndedHold:
+    """The totals by counter that a loss had left, and the time at which the experiment began to resume counting."""
+
+    totals: Mapping[str, int]
+    resumed_at: float
+
+
+@dataclass(frozen=True)
 class Episode:
     """The outcome of one fault."""
 
     fault: Fault
     started_at: float  # by time.monotonic()
-    recovered_at: float  # when the system was healthy again
+    recovered_at: float  # when the system was healthy again, and not on hold
     answers: list[Answer]  # from before the fault until after it
     problems: list[str]  # errors found in the count or in etcd's data; empty if the count is exact
     measurements: list[Measurement]
@@ -74,46 +83,47 @@ class Episode:
 def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Episode:
     """Inject a fault while clients increment, and check the values that they received.
 
+    If counting is on hold afterwards, raise the counters and resume, while the clients keep sending increments.
     `keyed`: how many clients use Idempotency-Keys. Raises CommandError if the system does not become healthy again.
     """
     system.wait_until_settled()
-    before, orders_before = system.fetch_total(), system.fetch_total(f"/fetch/{ORDERS}")
-    tickets_before = system.fetch_total(f"/fetch/{TICKETS}")
-    invoices_before = system.fetch_total(f"/fetch/{INVOICES}")
+    before = _totals(system)
     kills_before = _out_of_memory_kills()
-    limit = tickets_before + TICKETS_FOR_SALE
+    limit = before[TICKETS] + TICKETS_FOR_SALE
     with (
         incrementing(system, 5, keyed=5, path=f"/increment/{TICKETS}?limit={limit}") as tickets,
         incrementing(system, 3, keyed=1, path=f"/increment/{ORDERS}?by={ORDERS_BY}") as orders,
-        incrementing(system, 3, path=f"/increment/{INVOICES}", above=invoices_before) as invoices,
+        incrementing(system, 3, path=f"/increment/{INVOICES}", above=before[INVOICES]) as invoices,
         incrementing(system, CLIENTS, keyed=keyed) as answers,
     ):
         wait_for("increments before the fault", lambda: len(answered(answers)) > INCREMENTS_AROUND_FAULT)
         started_at = time.monotonic()
         known_loss = fault.inject(system) or 0.0
         system.wait_until_healthy()
+        # The invoices are not raised, because `above` must protect them by itself.
+        hold = system.read_hold() and _end_hold(system, {"": answers, ORDERS: orders, TICKETS: tickets})
         recovered_at = time.monotonic()
         enough = max(0 if system.pause else MIN_INCREMENTS, len(answered(answers)) + INCREMENTS_AROUND_FAULT)
         wait_for("increments after the fault", lambda: len(answered(answers)) > enough)
         wait_for("an invoice after the fault", lambda: any(one.sent_at > recovered_at for one in answered(invoices)))
-    verdict = examine(answers, before, system.fetch_total())
+    after = _totals(system)
+
+    def verdict_on(name: str, history: list[Answer]) -> Verdict:
+        if hold:
+            return examine_with_hold(history, before[name], after[name], hold.totals[name], hold.resumed_at)
+        return examine(history, before[name], after[name])
+
+    verdict = verdict_on("", answers)
     orders_with_amount = [replace(answer, by=ORDERS_BY) for answer in orders]
-    orders_verdict = examine(orders_with_amount, orders_before, system.fetch_total(f"/fetch/{ORDERS}"))
-    tickets_after = system.fetch_total(f"/fetch/{TICKETS}")
-    tickets_verdict = examine(tickets, tickets_before, tickets_after)
     problems = [
         *verdict.problems,
-        *(f"{ORDERS}: {problem}" for problem in orders_verdict.problems),
-        *(f"{TICKETS}: {problem}" for problem in tickets_verdict.problems),
-        *([f"{TICKETS}: {tickets_after} are sold, but only {limit} were for sale"] if tickets_after > limit else []),
-        *_duplicate_invoices(invoices, invoices_before),
+        *(f"{ORDERS}: {problem}" for problem in verdict_on(ORDERS, orders_with_amount).problems),
+        *(f"{TICKETS}: {problem}" for problem in verdict_on(TICKETS, tickets).problems),
+        *([f"{TICKETS}: {after[TICKETS]} are sold, but only {limit} were for sale"] if after[TICKETS] > limit else []),
+        *_duplicate_invoices(invoices, before[INVOICES]),
         *_differences(system),
+        *_unexpected_ending(fault, answers, was_on_hold=bool(hold)),
     ]
-    has_new_epoch = len({answer.count_epoch for answer in answered(answers)}) > 1
-    if has_new_epoch and not fault.max_lost:
-        problems.append("a new count epoch began unexpectedly")
-    if fault.needs_bucket and not has_new_epoch:
-        problems.append("no new count epoch began")
     lost_at = [answer.ended_at for answer in verdict.lost]
     measurements = [
         Measurement(recovered_at - started_at, fault.max_seconds),
@@ -123,6 +133,30 @@ def run_episode(system: System, fault: Fault, keyed: int = KEYED_CLIENTS) -> Epi
         Measurement(_out_of_memory_kills() - kills_before, 0),
     ]
     return Episode(fault, started_at, recovered_at, answers, problems, measurements)
+
+
+def _totals(system: System) -> dict[str, int]:
+    """Return the totals of the experiment's counters, by name."""
+    named = {name: system.fetch_total(f"/fetch/{name}") for name in (ORDERS, TICKETS, INVOICES)}
+    return {"": system.fetch_total(), **named}
+
+
+def _end_hold(system: System, answers: Mapping[str, list[Answer]]) -> _EndedHold:
+    """Raise each counter to the highest value in its answers, and resume counting. Raises CommandError."""
+    totals = wait_for("the totals", lambda: _totals(system))
+    system.raise_counters({name: max((one.value for one in answers[name]), default=0) for name in answers})
+    hold = _EndedHold(totals, resumed_at=time.monotonic())
+    system.resume()
+    return hold
+
+
+def _unexpected_ending(fault: Fault, answers: list[Answer], *, was_on_hold: bool) -> list[str]:
+    """Return problems unless a fault that loses increments, and no other, has begun a count epoch and a hold."""
+    has_new_epoch = len({answer.count_epoch for answer in answered(answers)}) > 1
+    events = {"new count epoch": has_new_epoch, "hold": was_on_hold}
+    if fault.max_lost:
+        return [f"no {event} began" for event, has_begun in events.items() if not has_begun]
+    return [f"a {event} began unexpectedly" for event, has_begun in events.items() if has_begun]
 
 
 def _out_of_memory_kills() -> int:

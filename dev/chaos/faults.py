@@ -34,8 +34,8 @@ class Fault:
     max_gap: float | None  # seconds from one value to the next
     max_errors: int | None = None  # requests that fail
     max_seconds: float | None = None  # until the system is healthy again
-    max_lost: float = 0.0  # seconds of increments that may be lost; if 0, the count epoch must not change
-    needs_bucket: bool = False  # whether the count survives only in the bucket, which starts a new count epoch
+    max_lost: float = 0.0  # seconds of increments that may be lost; counting must end on hold unless this is 0
+    needs_bucket: bool = False  # whether the count survives only in the bucket
     restores: bool = False  # whether clients wait until etcd has been restored
     goal_in_restarts: float = 1.6  # the time goal in a full deployment, as a multiple of a member's restart
 

@@ -52,6 +52,7 @@ def fill(system: System, kind: str) -> int:
         where = f"--cluster={system.layout.name}", f"--stack={system.target.config.stack}"
         restore = [sys.executable, "-m", "ops.commands", *where, "restore", f"--file={file}", "--count=continue", "-y"]
         commands.run_interactive(restore, "the file could not be restored; see above")
+    system.resume()
     return number
 
 

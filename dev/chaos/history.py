@@ -3,7 +3,7 @@
 import itertools
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 # The maximum number of values that a message lists.
 _MAX_NAMED = 5
@@ -88,6 +88,29 @@ def examine(answers: Sequence[Answer], before: int, after: int) -> Verdict:
     by = {answer.increment: answer.by for answer in answers}
     unrequested = unreturned - sum(by[one] for one in unanswered - {answer.increment for answer in owners.values()})
     return Verdict(problems + ([f"{unrequested} counted without a request"] if unrequested > 0 else []), lost)
+
+
+def examine_with_hold(answers: Sequence[Answer], before: int, after: int, restored: int, resumed_at: float) -> Verdict:
+    """Check a history with a loss, in which no number may be returned twice, not even in different count epochs.
+
+    The loss has left the total at `restored`. On hold, the counter was raised to the highest value that a client had
+    received. Counting was resumed no earlier than `resumed_at`.
+    """
+    earlier = [answer for answer in answers if answer.ended_at < resumed_at]
+    later = [answer for answer in answers if answer.ended_at >= resumed_at]
+    raised = max([restored, *(answer.value for answer in earlier)])
+    count_epochs = {answer.count_epoch for answer in answered(earlier)}
+    # A retry gets its old value if that has survived. It then belongs to the history before the loss.
+    begun = {answer.increment for answer in earlier}
+    replayed = {answer.increment for answer in answered(later) if answer.increment in begun and answer.value <= raised}
+    old_count_epoch = min(count_epochs, default=0)
+    replays = [replace(answer, count_epoch=old_count_epoch) for answer in later if answer.increment in replayed]
+    problems = [
+        *(["values were returned in a count epoch that nobody had accepted"] if len(count_epochs) > 1 else []),
+        *examine([*earlier, *replays], before, raised).problems,
+        *examine([answer for answer in later if answer.increment not in replayed], raised, after).problems,
+    ]
+    return Verdict(problems, [answer for answer in earlier if answer.value > restored])
 
 
 def _stale_values(with_value: Sequence[Answer], first_sent: Mapping[str, float]) -> set[int]:

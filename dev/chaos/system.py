@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import sys
 import tempfile
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -114,6 +115,32 @@ class System:
         """Return a counter's total. Raises CommandError if it is not known."""
         return int(self.get_json(path)["value"])
 
+    def read_hold(self) -> dict[str, Any] | None:
+        """Wait until a replica knows the count. Return the hold, or None if counting is not on hold."""
+
+        def status_with_count() -> dict[str, Any] | None:
+            status = self.get_json("/status")
+            return None if status["count"] is None else status
+
+        return wait_for("the count", status_with_count, self.timeout).get("hold")
+
+    def raise_counters(self, highest: Mapping[str, int]) -> None:
+        """Raise counters to these numbers. Raises CommandError."""
+        with tempfile.TemporaryDirectory() as folder:
+            file = Path(folder, "highest.csv")
+            files.write(file, "".join(f'"{name}",{number}\n' for name, number in highest.items()))
+            self.ha_counter("raise", f"--file={file}", "--yes")
+
+    def resume(self) -> None:
+        """Resume counting, and wait until all replicas count. Raises CommandError."""
+        self.ha_counter("resume", "--yes")
+        self.wait_for_receipts()
+
+    def ha_counter(self, *arguments: str) -> str:
+        """Return what the command `ha-counter` printed. Raises CommandError if it fails."""
+        command = [sys.executable, "-m", "cli", f"--namespace={self.namespace}", *arguments]
+        return commands.run(command, env={**os.environ, **self.layout.environment})
+
     def kubectl(self, *arguments: str) -> str:
         """Return what kubectl printed. Raises CommandError if it fails."""
         command = [str(binaries.kubernetes("kubectl")), "--namespace", self.namespace, *arguments]
@@ -175,11 +202,16 @@ class System:
             backup = self.get_json("/status")["backup"]
             return None not in (backup["snapshot_age"], backup["log_lag"]) and bool(backup["log_lag"] < 2)
 
+        wait_for("a complete journal", is_journal_current, self.timeout)
+        self.wait_for_receipts()
+
+    def wait_for_receipts(self) -> None:
+        """Wait until each replica has one receipt, and so knows whether counting is on hold. Raises CommandError."""
+
         def has_one_receipt_each() -> bool:
             receipts = self.etcdctl("get", "w/", "--prefix", "--keys-only").split()
             return len(receipts) == len(self.pods("counter"))
 
-        wait_for("a complete journal", is_journal_current, self.timeout)
         wait_for("one receipt for each replica", has_one_receipt_each)
 
     def _has_all_pods(self) -> bool:

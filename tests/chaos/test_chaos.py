@@ -8,7 +8,8 @@ import pytest
 
 from chaos import __main__ as command
 from chaos.cluster_loss import seconds_lost
-from chaos.experiment import Episode, Measurement, _duplicate_invoices
+from chaos.experiment import Episode, Measurement, _duplicate_invoices, _unexpected_ending
+from chaos.faults import FAULTS
 from chaos.history import Answer
 from chaos.system import System
 from ha_counter.errors import CommandError
@@ -98,3 +99,21 @@ def test_invoice_must_be_new_in_any_count_epoch(value, is_repeated):
     invoices = [Answer("a", 0, 1, 7, count_epoch=1), Answer("b", 1, 2), Answer("c", 2, 3, value, count_epoch=2)]
 
     assert bool(_duplicate_invoices(invoices, before=5)) == is_repeated
+
+
+@pytest.mark.parametrize(
+    ("name", "count_epoch", "was_on_hold", "problems"),
+    [
+        ("all-volumes-lost", 1, False, []),
+        ("all-volumes-lost", 1, True, ["a hold began unexpectedly"]),
+        ("all-volumes-lost", 2, False, ["a new count epoch began unexpectedly"]),
+        ("all-lost", 2, True, []),
+        ("all-lost", 2, False, ["no hold began"]),
+        ("all-lost", 1, True, ["no new count epoch began"]),
+    ],
+)
+def test_only_losses_must_end_on_hold(name, count_epoch, was_on_hold, problems):
+    [fault] = [fault for fault in FAULTS if fault.name == name]
+    answers = [Answer("a", 0, 1, 7, count_epoch=1), Answer("b", 1, 2, 8, count_epoch)]
+
+    assert _unexpected_ending(fault, answers, was_on_hold=was_on_hold) == problems

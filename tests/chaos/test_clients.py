@@ -28,7 +28,7 @@ class Counter(BaseHTTPRequestHandler):
             Counter.requests += 1
             outcome = self.requests % 9
             if outcome == 0:
-                return self.answer(503, {"detail": "not counted"})
+                return self.answer(503, {"outcome": "not_counted"})
             key = self.headers["Idempotency-Key"]
             value = self.results.get(key)
             if value is None:
@@ -39,7 +39,7 @@ class Counter(BaseHTTPRequestHandler):
         if outcome == 3:
             self.close_connection = True
             return None
-        return self.answer(503, {"detail": "unknown"}) if outcome == 6 else self.answer(200, {"value": value})
+        return self.answer(503, {"outcome": "unknown"}) if outcome == 6 else self.answer(200, {"value": value})
 
     def answer(self, status, content):
         body = json.dumps(content).encode()

@@ -2,7 +2,7 @@
 
 import pytest
 
-from chaos.history import Answer, examine, longest_gap
+from chaos.history import Answer, examine, examine_with_hold, longest_gap
 
 
 def answer(value=0, increment=None, sent=1.0, ended=2.0, epoch=1, may_count=True, by=1):
@@ -77,6 +77,35 @@ def test_new_count_epoch_may_reuse_lost_values():
     assert [one.value for one in verdict.lost] == [12, 13]
     assert examine([*before, *after, answer(14, "c", sent=9, ended=10, epoch=2)], 10, 14).problems != []
     assert examine([*before, *after, answer(14, sent=11, ended=12, epoch=1)], 10, 14).problems != []  # old count epoch
+
+
+# The total is restored to 11, and raised to 13. Counting resumes at the time 5.
+BEFORE_RESUME = [answer(11, "a"), answer(12, "b"), answer(13), answer(sent=3, ended=4, may_count=False)]
+
+
+def test_resumed_count_continues_above_lost_values():
+    """The increment with key `a` survived, while `b` was lost and recounted."""
+    retries = [answer(11, "a", sent=5, ended=6, epoch=2), answer(14, "b", sent=5, ended=6, epoch=2)]
+
+    verdict = examine_with_hold([*BEFORE_RESUME, *retries], 10, 14, restored=11, resumed_at=5)
+
+    assert verdict.problems == []
+    assert [one.value for one in verdict.lost] == [12, 13]
+
+
+@pytest.mark.parametrize(
+    ("wrong", "problem"),
+    [
+        (answer(14, sent=3, ended=4, epoch=2), "nobody had accepted"),
+        (answer(13, sent=5, ended=6, epoch=2), "the total went from 13 to 14: 13"),
+        (answer(13, "b", sent=5, ended=6, epoch=2), "returned for several increments: 13"),
+        (answer(sent=5, ended=6, may_count=False), "1 counted without a request"),
+    ],
+)
+def test_inexact_history_with_hold_names_problem(wrong, problem):
+    verdict = examine_with_hold([*BEFORE_RESUME, wrong], 10, 14, restored=11, resumed_at=5)
+
+    assert problem in " ".join(verdict.problems)
 
 
 def test_longest_gap_is_between_values():
