@@ -117,6 +117,8 @@ class Tour:
         """Show all scenes. Raises CommandError if an increment is lost, or counted twice."""
         system, options = self._system, self._system.kubectl_options
         system.wait_until_healthy()
+        if system.read_hold():
+            raise CommandError("counting is on hold, so the tour can't count: `make status` says what to do")
         self._explain("Each request increments the counter. Three replicas serve requests, and share one count.")
         self._increment()
         self._increment()
