@@ -11,7 +11,7 @@ PASSPHRASE = r"my $own \words"
 # The keys that the user presses, by the pattern of the prompt.
 _KEYS = {
     r"Passphrase: ": f"{PASSPHRASE}\n",  # the manual's prompt
-    r"Proceed\? \[y/N\] ": "y\n",
+    r"\? \[y/N\] ": "y\n",
     r"Confirm\?.{0,20}\(y/N\)": "y\r",
     r"\x1b\[6n": "\x1b[24;120R",  # a program asks the terminal itself for the cursor's position
 }

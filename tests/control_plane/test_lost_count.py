@@ -1,17 +1,14 @@
-"""A stack whose data are gone does not begin at 1 again, and no other stack is stopped."""
+"""Only a stack's first record lets an empty deployment count at once. With any other one, it begins on hold."""
 
+import json
 from unittest.mock import patch
 
 import pytest
 
+from controller.kubernetes_api import KubernetesApi
 from ha_counter.errors import CommandError
 from ops.engine import rollout
 from ops.engine.builtin_engine import BuiltinEngine
-
-GONE = "The count is gone, so nothing was changed"
-
-BUCKET = {"offsiteUrl": "s3://numbers/prod", "offsiteAccessKeyId": "id", "offsiteSecretAccessKey": "key"}
-EXPORT = {"snapshotVolume": "export", "snapshotExport": "nas:/counter"}
 
 
 @pytest.fixture
@@ -19,92 +16,83 @@ def zones():
     return "a"
 
 
-def lose_members_and_replicas(stack):
-    stack.remove()
-    stack.kubectl("delete", "configmap/etcd-cluster")
-    stack.kubectl("delete", "pvc", "--selector=app.kubernetes.io/name=etcd")
+def first_record_uid(stack):
+    variable = '{..env[?(@.name=="FIRST_RECORD_UID")].value}'
+    return stack.kubectl("get", "deployment/etcd-controller", f"--output=jsonpath={variable}")
+
+
+def is_first(stack):
+    """Return whether the controller is told that the live record is the stack's first one."""
+    return first_record_uid(stack) == stack.kubectl("get", "configmap/etcd-cluster", "--output=jsonpath={..uid}")
 
 
 def lose_everything(stack):
-    lose_members_and_replicas(stack)
+    stack.remove()
+    stack.kubectl("delete", "configmap/etcd-cluster")
+    stack.kubectl("delete", "pvc", "--selector=app.kubernetes.io/name=etcd")
     stack.kubectl("delete", "pvc", "--all", f"--namespace={stack.namespace}-nfs")
 
 
-def about_the_count(warnings):
-    return [warning for warning in warnings if warning.startswith("The count ")]
+def assert_preview_is_empty(stack, capsys):
+    capsys.readouterr()
+    stack.preview()
+    assert "\n0 would change," in f"\n{capsys.readouterr().out}"
 
 
-def test_lost_count_stops_up_until_stack_is_destroyed(stack):
+@pytest.mark.usefixtures("kubernetes_api")
+def test_record_created_again_is_not_first(stack, capsys):
+    def is_first_for_controller():
+        record, _ = KubernetesApi(stack.namespace, first_record_uid(stack)).read_record()
+        return record.is_first_deployment
+
+    assert is_first_for_controller()
+    assert_preview_is_empty(stack, capsys)
+
     lose_everything(stack)
+    stack.preview()
+    for _ in range(2):  # the second run must not take the new record for the first one
+        stack.up()
+        assert not is_first_for_controller()
+    assert_preview_is_empty(stack, capsys)
 
-    for run in (stack.preview, stack.up, stack.up):
-        with pytest.raises(CommandError, match=GONE):
-            run()
-    assert stack.kubectl("get", "deployments,statefulsets", "--output=name") == ""
+
+def test_destroyed_stack_has_a_first_deployment_again(stack):
+    lose_everything(stack)
 
     BuiltinEngine(stack.target().config).down()
     stack.up()
 
-
-def test_volumes_that_are_being_deleted_are_lost(new_stack):
-    new_stack.nodes.add("a")
-    new_stack.up(snapshotVolume="none", etcdMembers="1")
-    new_stack.kubectl("delete", "deployment/counter-deployment")
-    new_stack.kubectl("delete", "pvc/data-etcd-0", "--wait=false")
-
-    with pytest.raises(CommandError, match=GONE):
-        new_stack.up()
+    assert is_first(stack)
 
 
-def test_interrupted_first_deployment_is_not_stopped(new_stack):
+def test_interrupted_first_deployment_stays_first(new_stack):
     new_stack.nodes.add("a")
     with patch.object(rollout, "wait", side_effect=CommandError("interrupted")), pytest.raises(CommandError):
         new_stack.up()
 
     new_stack.up()
 
-
-def test_members_or_replicas_alone_keep_the_count(new_stack, warnings):
-    new_stack.nodes.add("a")
-    new_stack.up(snapshotVolume="none")
-
-    new_stack.kubectl("delete", "configmap/etcd-cluster", "deployment/counter-deployment")
-    new_stack.up()
-    new_stack.kubectl("delete", "statefulset/etcd")
-    new_stack.kubectl("delete", "pvc", "--all")
-    new_stack.up()
-
-    assert about_the_count(warnings) == []
+    assert is_first(new_stack)
 
 
-@pytest.mark.parametrize(
-    ("settings", "lose"),
-    [
-        ({}, lose_members_and_replicas),
-        ({"snapshotVolume": "claim"}, lose_members_and_replicas),
-        (EXPORT, lose_everything),
-        (BUCKET, lose_everything),
-    ],
-    ids=["server", "claim", "export", "bucket"],
-)
-def test_continuing_from_backup_ends_with_a_warning(new_stack, warnings, settings, lose):
-    new_stack.nodes.add("a")
-    new_stack.up(**settings)
-    assert about_the_count(warnings) == []
-    lose(new_stack)
-    new_stack.kubectl("create", "configmap", "etcd-cluster", "--from-literal=epoch=2")  # as the controller will write
-    new_stack.kubectl("label", "configmap", "etcd-cluster", "app.kubernetes.io/part-of=ha-counter")
-
-    new_stack.up()
-    assert "may lack the last increments" in warnings[-1]
-    new_stack.up()
-
-    assert len(about_the_count(warnings)) == 1
-
-
-def test_empty_backup_is_reported(stack, warnings):
-    lose_members_and_replicas(stack)
+def test_stack_of_2_0_0_has_had_a_count(stack, capsys):
+    file = stack.target().config.state_file
+    state = json.loads(file.read_text())
+    state["stash"]["count-deployed"] = {"input": True, "output": True}
+    file.write_text(json.dumps(state))
+    lose_everything(stack)
 
     stack.up()
 
-    assert "no backup had it, so every counter begins at 1" in warnings[-1]
+    assert not is_first(stack)
+    assert_preview_is_empty(stack, capsys)
+
+
+def test_strict_has_no_first_deployment(new_stack):
+    new_stack.nodes.add("a")
+
+    new_stack.up(hold="strict")
+    assert not is_first(new_stack)
+
+    new_stack.up(hold="auto")
+    assert is_first(new_stack)

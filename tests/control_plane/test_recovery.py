@@ -94,7 +94,7 @@ def test_new_claim_binds_the_released_volume(new_stack, settings):
 def test_documented_command_frees_the_released_volume(stack):
     volume = lose_snapshot_claim(stack)
 
-    stack.shell(script(steps(RUNBOOK, "The namespace is gone")[4], CONTEXT=CONTEXT, VOLUME=volume.removeprefix("pv/")))
+    stack.shell(script(steps(RUNBOOK, "The namespace is gone")[3], CONTEXT=CONTEXT, VOLUME=volume.removeprefix("pv/")))
 
     stack.kubectl("wait", volume, "--for=jsonpath={.status.phase}=Available")
 

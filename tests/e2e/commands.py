@@ -6,7 +6,6 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import time
 import uuid
 from contextlib import contextmanager, suppress
@@ -46,8 +45,7 @@ def run(command: list[str], folder: Path = CHECKOUT, **environment: str) -> str:
 
 def listed_total(system) -> int:
     """Return the unnamed counter's total, as `ha-counter counters` lists it."""
-    command = [sys.executable, "-m", "cli", "counters", "--output=json", f"--namespace={system.namespace}"]
-    counters = json.loads(run(command, KUBECONFIG=str(system.layout.kubeconfig)))["counters"]
+    counters = json.loads(system.ha_counter("counters", "--output=json"))["counters"]
     return next(each["value"] for each in counters if each["name"] == "")
 
 
@@ -117,10 +115,14 @@ def counting(system, title, *, may_fail=False):
     with incrementing(system, clients=4, keyed=2, timeout=REQUEST_TIMEOUT) as answers:
         wait_for("increments", lambda: len(answered(answers)) > 100)
         yield
+        hold = system.read_hold()
+        if hold:
+            system.resume()  # clients with keys don't stop before they have a value
     failed = len(answers) - len(answered(answers))
     print(f"{title}: {failed} of {len(answers)} requests failed, longest gap {longest_gap(answers):.2f} s")
     failures, problems = failed_without_waiting(answers), examine(answers, before, system.fetch_total()).problems
     # These assertions need messages, because pytest shows the values of a failed assertion only in test modules.
+    assert not hold, hold
     assert not problems, problems
     assert may_fail or not failures, failures
 

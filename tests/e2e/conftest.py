@@ -113,12 +113,16 @@ def stranger(system):
 
 @pytest.fixture(autouse=True)
 def healthy_system(system, request):
-    """Wait until the system is healthy before each test.
+    """Wait until the system is healthy before each test, and fail a test that leaves counting on hold.
 
-    If that takes too long, end the run, because all other tests would wait, too.
+    If the wait takes too long, end the run, because all other tests would wait, too.
     """
     try:
         system.wait_until_healthy()
     except CommandError:
         request.session.shouldfail = "the system is not healthy"
         raise
+    yield
+    if hold := system.read_hold():
+        system.resume()  # for the next test
+        pytest.fail(f"counting is on hold after the test: {hold}")

@@ -101,12 +101,22 @@ def test_deleted_counter_is_restored_from_an_export(ha_counter, system):
     assert ha_counter("restore", "--file", "orders.db", "--count", "back", "--yes").startswith("restored: ")
     assert totals() == {"invoices-201": 7, "invoices-2019": 1200}
     system.wait_until_healthy()
+    assert system.get("/increment/invoices-201").status_code == 503
+    assert re.search(r"(?s)increments may have been lost.*invoices-2019 +1,200", ha_counter("resume", exit_code=1))
+    ha_counter("resume", "--yes")
+    system.wait_for_receipts()
     assert increment("invoices-201", 1) == 8
 
 
-def test_operator_role_suffices_to_raise_counter(ha_counter, system):
+def test_operator_role_allows_hold_raise_and_resume(ha_counter, system):
+    ha_counter("hold")
+    refusal = system.get("/increment/credit-notes")
+    assert (refusal.status_code, "an operator has stopped it" in refusal.text) == (503, True)
+    ha_counter("status", exit_code=1)
     assert "credit-notes  new, next number 1,000" in ha_counter("raise", "credit-notes", "999", exit_code=1)
     assert "created credit-notes at 999" in ha_counter("raise", "credit-notes", "999", "--yes")
+    ha_counter("resume", "--yes")
+    system.wait_for_receipts()
     assert system.get_json("/increment/credit-notes")["value"] == 1000
 
 

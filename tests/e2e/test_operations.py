@@ -57,6 +57,8 @@ def test_count_survives_loss_of_backup_and_volumes(system):
             wait_for("both are gone", lambda: not [*system.pods("etcd-backup"), *system.nfs.pods("nfs")])
             lose_volumes(system, system.pods("etcd"))
             make("restore", CLUSTER, EMPTY="yes", COUNT="continue", YES="1")
+            assert system.read_hold()
+            system.resume()
             enough = len(answered(answers)) + 500
             wait_for("increments after it", lambda: len(answered(answers)) > enough)
         finally:

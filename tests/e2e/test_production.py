@@ -6,6 +6,7 @@ import re
 import secrets
 import sqlite3
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
@@ -20,7 +21,7 @@ from local.garage import REGION, running_garage
 from tests import shell
 from tests.docs.pages import ROOT, RUNBOOK, blocks, script
 from tests.e2e.commands import CONNECT, copy_of_checkout, run, wait_for_upload
-from tools.waiting import wait_for
+from tools.waiting import TIMEOUT, wait_for
 
 NAMESPACE = "prod"
 PAGE = ROOT / "docs/production.md"
@@ -65,9 +66,9 @@ class Production:
         command = ["exec", "stranger", "--", "python", "-c", POST, url, *token_and_key]
         return tuple(map(int, self.system.in_namespace("default").kubectl(*command).split()))
 
-    def increment(self, counter):
+    def increment(self, counter, timeout=TIMEOUT):
         key = secrets.token_hex()
-        return wait_for("an increment", lambda: self.post(counter, self.token, key)[1])
+        return wait_for("an increment", lambda: self.post(counter, self.token, key)[1], timeout)
 
     def write_kubeconfig(self):
         """Write a kubeconfig with the page's context `prod` into the checkout."""
@@ -154,7 +155,8 @@ def test_production_steps_work_as_printed(production, garage, stranger):
 
 def test_runbook_raises_counters_after_lost_increments(production, garage, system):
     _, query, console = blocks(RUNBOOK, "Raise the counters")
-    command = script(console, CONTEXT=system.layout.name, NAMESPACE=NAMESPACE)
+    placeholders = {"CONTEXT": system.layout.name, "NAMESPACE": NAMESPACE}
+    command = script(console, **placeholders)
     uploaded = {"orders": 5, "invoices-2025": 120}
     stored = {"orders": 8, "invoices-2025": 120, "invoices-2026": 449}
 
@@ -165,17 +167,20 @@ def test_runbook_raises_counters_after_lost_increments(production, garage, syste
     assert [production.increment("orders?by=3"), production.increment("invoices-2026?by=449")] == [8, 449]
     system.kubectl("delete", "namespace", NAMESPACE)
     garage.start()
-    production.make("up")
-    assert production.totals() == uploaded
+    with ThreadPoolExecutor() as threads:
+        next_order = threads.submit(production.increment, "orders", timeout=2 * TIMEOUT)  # retries throughout
+        assert "warning: Counting is on hold" in production.make("up")
+        assert production.totals() == uploaded
 
-    export(stored, query, production.checkout / "highest.csv")
-    output = production.run_at_terminal(command)
-    _, plan, result = console.split("...\n")
-    assert plan in output
-    assert output.endswith(result)
-    assert production.run_at_terminal(command).endswith("0 raised, 3 already high enough\n")
-    assert production.totals() == stored
-    assert [production.increment(name) for name in stored] == [9, 121, 450]
+        export(stored, query, production.checkout / "highest.csv")
+        output = production.run_at_terminal(command)
+        _, plan, result = console.split("...\n")
+        assert plan in output
+        assert output.endswith(result)
+        assert production.run_at_terminal(command).endswith("0 raised, 3 already high enough\n")
+        assert production.totals() == stored
+        production.run_at_terminal(script(*blocks(RUNBOOK, "Resume counting"), **placeholders))
+    assert [next_order.result(), *map(production.increment, stored)] == [9, 10, 121, 450]
 
     replica = system.in_namespace(NAMESPACE).pods("counter")[0]["status"]["podIP"]
     connect = ["exec", "stranger", "--", "python", "-c", CONNECT, f"{replica}:8080", f"{replica}:8083"]

@@ -4,8 +4,10 @@ import os
 import re
 import shlex
 import sys
+import threading
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
@@ -18,7 +20,7 @@ from local.garage import BUCKET, REGION, running_garage
 from local.layout import find_layout
 from ops import pulumi_cli
 from ops.target import local_target
-from tests.docs.pages import ROOT, RUNBOOK, script, steps
+from tests.docs.pages import ROOT, RUNBOOK, blocks, script, steps
 from tests.e2e.commands import CHECKOUT, copy_of_checkout, run, wait_for_upload
 from tests.e2e.conftest import CLUSTER
 from tests.shell import PASSPHRASE, run_at_terminal
@@ -70,7 +72,7 @@ class Operator:
     def forget_and_follow(self, heading, *numbers):
         """Forget the deployment, and run some steps under a heading in the same shell."""
         forget, others = steps(RUNBOOK, "Forget a deployment"), steps(RUNBOOK, heading)
-        return self.run(script(forget[1], forget[3], *(others[number] for number in numbers), **PLACEHOLDERS))
+        return self.run(script(forget[1], forget[3], forget[4], *map(others.get, numbers), **PLACEHOLDERS))
 
     def follow(self, heading, *numbers, page=RUNBOOK, **placeholders):
         """Run the commands of some steps under a heading."""
@@ -83,11 +85,17 @@ class Operator:
     def remove(self, context):
         self.follow("Remove a deployment without Pulumi", 1, 2, CONTEXT=context)
 
+    def resume(self, context):
+        return self.run(script(*blocks(RUNBOOK, "Resume counting"), CONTEXT=context, **PLACEHOLDERS))
+
     def merge(self, keep, drop):
         # `status` exits with 1 if KEEP reports another history, as it may in a failback. Only the count epoch matters.
         check = script(steps(RUNBOOK, "Merge two deployments")[1], KEEP=keep, NAMESPACE=NAMESPACE)
         assert re.search(r"count epoch \d+", self.run(f"({check}) || true"))
-        self.follow("Merge two deployments", 2, 3, KEEP=keep, DROP=drop)
+        with taking_receipts(drop) as client:
+            self.follow("Merge two deployments", 2, 3, KEEP=keep, DROP=drop)
+            client.cluster = keep
+            self.resume(keep)
         self.remove(drop)
 
 
@@ -143,11 +151,47 @@ def counter_in(cluster):
     return System(local_target("dev", find_layout(cluster)).in_namespace(NAMESPACE), PORT)
 
 
-def increment(cluster, name, key, by=1):
-    with requests.Session() as session:
+def try_increment(cluster, name, key, by=1):
+    """Return the value, or None if the request fails."""
+    with requests.Session() as session, suppress(requests.RequestException):
         session.trust_env = False
         url, headers = f"{counter_in(cluster).address}/increment/{name}?by={by}", {"Idempotency-Key": key}
-        return wait_for("an increment", lambda: session.post(url, headers=headers, timeout=10).json().get("value"))
+        return session.post(url, headers=headers, timeout=10).json().get("value")
+
+
+def increment(cluster, name, key, by=1):
+    return wait_for("an increment", lambda: try_increment(cluster, name, key, by))
+
+
+@dataclass
+class Client:
+    """A client's values, and the cluster to which it sends its increments."""
+
+    cluster: str
+    values: list[int] = field(default_factory=list)
+
+
+@contextmanager
+def taking_receipts(cluster):
+    """Have a client increment from before the block until after it. Its values must have no duplicate, and no gap."""
+    client, finished = Client(cluster), threading.Event()
+
+    def take():
+        while not finished.wait(0.1):
+            if value := try_increment(client.cluster, "receipts", f"receipt-{len(client.values)}"):
+                client.values.append(value)
+
+    with ThreadPoolExecutor() as threads:
+        task = threads.submit(take)
+        try:
+            wait_for("a receipt", lambda: client.values)
+            yield client
+            enough = len(client.values) + 3
+            wait_for("more receipts", lambda: len(client.values) > enough)
+        finally:
+            finished.set()
+    task.result()
+    assert client.values == [*range(1, len(client.values) + 1)]
 
 
 def bucket_of(cluster):
@@ -183,6 +227,7 @@ def test_new_deployment_gets_count_of_old_one(operator):
     operator.make_up(OLD)
     count_before_failover()
     operator.make_up(NEW)
+    assert "increments may have been lost" in operator.resume(NEW)
     count_in_both_clusters()
     advice = f"`ha-counter restore latest --namespace {NAMESPACE} --context {OLD}`"
     assert advice in operator.run(f"! ha-counter status --context {OLD} --namespace {NAMESPACE}")
@@ -191,6 +236,22 @@ def test_new_deployment_gets_count_of_old_one(operator):
 
     assert_merged(NEW)
     assert increment(NEW, "orders", "old", by=290) == 300
+
+
+@pytest.mark.long
+def test_history_of_lost_deployment_is_merged(operator):
+    operator.make_up(OLD)
+    count_before_failover()
+    operator.make_up(NEW)
+    operator.resume(NEW)
+    count_in_both_clusters()
+    operator.remove(NEW)
+
+    with taking_receipts(OLD):
+        operator.follow("The bucket has another history", 1, 3, CONTEXT=OLD)
+        operator.resume(OLD)
+
+    assert [increment(OLD, name, "next") for name in ("orders", "invoices", "refunds")] == [301, 21, 4]
 
 
 @pytest.mark.long
@@ -230,7 +291,8 @@ def test_stack_fails_over_and_back_with_pulumi(operator, volume):
     operator.run_own(f"pulumi stack init {STACK} && pulumi config set snapshotVolume {volume} && pulumi up")
     count_before_failover()
     assert '"The cluster is gone"' in operator.run_own(f"pulumi config set context {NEW} && ! pulumi up")
-    assert "orders" in operator.forget_and_follow("The cluster is gone", 4, 7)
+    assert "Counting is on hold" in operator.forget_and_follow("The cluster is gone", 4)
+    assert "orders" in operator.resume(NEW)
     count_in_both_clusters()
 
     operator.remove(OLD)
@@ -259,11 +321,12 @@ def test_rehearsal_and_lost_namespaces_with_pulumi(operator):
 
     output = operator.follow("Rehearse a recovery", 1, 3, 4, 5, CONTEXT=NEW)
     assert re.search(r"orders +10\n", output)
-    assert "is not being updated" not in output
+    assert ("Counting is on hold" in output, "is not being updated" in output) == (True, False)
 
     # That is what Velero leaves if it restores none of our objects.
     delete_deployment(operator, OLD)
     operator.run_own(f"kubectl create namespace {NAMESPACE} --context {OLD} && pulumi up --refresh")
+    assert "increments may have been lost" in operator.resume(OLD)
     assert (increment(OLD, "orders", "first", by=10), increment(OLD, "orders", "next")) == (10, 11)
 
     output = operator.run_own("pulumi config set offsiteSecretAccessKey wrong --secret && pulumi up")

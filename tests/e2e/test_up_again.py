@@ -7,9 +7,13 @@ from tests.e2e.conftest import CLUSTER
 from tests.e2e.host import differences, host_state
 
 
-def test_up_without_changes_changes_nothing(system):
+def test_up_changes_nothing_and_warns_about_hold(system):
     pods = uids([*system.pods("counter"), *system.pods("etcd")])
+    make("hold", CLUSTER)
     printed = make("up", CLUSTER)
+    assert system.get("/increment").status_code == 503
+    make("resume", CLUSTER, YES="1")
+    assert re.search("warning: Counting is on hold .* run `ha-counter resume ", printed), printed
     # The built-in engine prints the first pattern, and the Pulumi CLI prints the second.
     assert re.search(r"\b0 changed,|^Resources:\n +\d+ unchanged$", printed, re.MULTILINE), printed
     assert uids([*system.pods("counter"), *system.pods("etcd")]) == pods

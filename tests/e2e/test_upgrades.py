@@ -6,6 +6,7 @@ from itertools import dropwhile
 
 import pytest
 
+from ha_counter.errors import CommandError
 from service import versions
 from tests.e2e.commands import (
     CHECKOUT,
@@ -45,13 +46,18 @@ def test_rollback_and_upgrade_keep_counting(system, tmp_path, release, commit):
     for checkout, expected in ((checkout_of(commit, tmp_path), its_strategy), (CHECKOUT, "OnDelete")):
         members = uids(system.pods("etcd"))
         with counting(system, f"{'from' if checkout == CHECKOUT else 'back to'} {commit}"):
-            make("up", CLUSTER, checkout)
+            assert "on hold" not in make("up", CLUSTER, checkout)
         assert strategy(system) == expected
         assert members.isdisjoint(uids(system.pods("etcd")))
+        if checkout != CHECKOUT and version < (3, 0):
+            decision = system.etcdctl("get", "resumed")
+            with pytest.raises(CommandError, match=r"a release before 3\.0\.0 would ignore the hold"):
+                system.ha_counter("hold")
+            assert system.etcdctl("get", "resumed") == decision
         if checkout == CHECKOUT or version >= (1, 8):
             assert listed_total(system) == system.fetch_total()
         else:
-            with pytest.raises(AssertionError, match=r"runs a release before 1\.8\.0"):
+            with pytest.raises(CommandError, match=r"runs a release before 1\.8\.0"):
                 listed_total(system)
 
 

@@ -26,6 +26,7 @@ TYPED_UNCHANGED = [title for title in SECTIONS if title not in (REPEAT, INSIDE, 
 
 
 def test_command_printed_by_up_counts(system, up_output):
+    assert "on hold" not in up_output
     [url] = re.findall(r"^ *curl (.*)$", up_output, re.MULTILINE)
     assert requests.get(url, timeout=10).json() == {"content": "count value = 1", "message": "Status OK", "value": 1}
     for address in system.addresses:

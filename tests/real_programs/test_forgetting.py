@@ -93,7 +93,7 @@ def test_listing_shows_pulumis_error(project, monkeypatch):
 
 
 def test_steps_stop_without_a_counter(project):
-    assert "urn: parameter null or not set" in follow(project, 1, 3)
+    assert "urn: parameter null or not set" in follow(project, 1, 4)
 
 
 @pytest.mark.parametrize("settings", [{}, {"createNamespace": "false", "snapshotVolume": "claim"}])
@@ -103,3 +103,4 @@ def test_checkout_forgets_all_its_resources(project, settings):
     follow(project, *STEPS)
 
     assert names_in_state(project) == []
+    assert yaml.safe_load(project.stack_file("dev").read_text())["config"]["ha-counter:hold"] == "strict"
