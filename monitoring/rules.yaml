@@ -19,14 +19,16 @@ groups:
         expr: |-
           sum by (cluster, namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[30m]))
           / sum by (cluster, namespace) (rate(counter_increments_total[30m]))
+      # The long windows leave out increments that were refused on hold, which would hide failures for hours afterwards.
+      # The short windows include them. Otherwise, a few timeouts during a hold would be all increments, and page.
       - record: namespace:increments_failed:ratio_rate1h
         expr: |-
           sum by (cluster, namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[1h]))
-          / sum by (cluster, namespace) (rate(counter_increments_total[1h]))
+          / sum by (cluster, namespace) (rate(counter_increments_total{outcome!="on_hold"}[1h]))
       - record: namespace:increments_failed:ratio_rate6h
         expr: |-
           sum by (cluster, namespace) (rate(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[6h]))
-          / sum by (cluster, namespace) (rate(counter_increments_total[6h]))
+          / sum by (cluster, namespace) (rate(counter_increments_total{outcome!="on_hold"}[6h]))
       - record: namespace:increments_slow:ratio_rate5m
         expr: |-
           1 - sum by (cluster, namespace)
@@ -396,8 +398,25 @@ groups:
           description: *CountRestored
           runbook: docs/alerts.md#countrestored
 
+      # Only a replica that can count knows the current state. One that is cut off from etcd reports what it read last.
+      # Replicas of 2.0.0 lack the gauge and ignore a hold, so they count as 0.
+      - record: namespace:on_hold:max
+        expr: |-
+          max by (cluster, namespace) (counter_on_hold == 1 and counter_shard_owned == 1)
+          or 0 * max by (cluster, namespace) (counter_shard_owned == 1)
+      # A hold outlasts restarts and outages, so the alert uses the last value.
+      - alert: CountingOnHold
+        expr: last_over_time(namespace:on_hold:max[1d]) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: &CountingOnHold >-
+            Counting in {{ $labels.namespace }} is on hold, so all increments get 503 until you resume it.
+          description: *CountingOnHold
+          runbook: docs/alerts.md#countingonhold
+
+      # CountingOnHold covers the replicas that a new count epoch puts on hold.
       - record: namespace:count_epoch:max
-        expr: max by (cluster, namespace) (counter_epoch > 0)
+        expr: max by (cluster, namespace) (counter_epoch > 0 unless counter_holds_after_loss == 1)
       # The window must outlast the outage, during which no replica may report the previous count epoch.
       - alert: ValuesMayRepeat
         expr: namespace:count_epoch:max > min_over_time(namespace:count_epoch:max[1d])

@@ -758,6 +758,108 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="ValuesMayRepeat"}', value: 1}
+  - name: "ValuesMayRepeat: fires with `hold: never`"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_epoch{namespace="n", pod="a"}', values: 1x9 3x10}
+      - {series: 'counter_holds_after_loss{namespace="n", pod="a"}', values: '0x20'}
+      - {series: 'counter_on_hold{namespace="n", pod="a"}', values: '0x20'}
+      - {series: 'counter_shard_owned{namespace="n", pod="a"}', values: 1x20}
+    promql_expr_test:
+      - {eval_time: 20m, expr: *minutes_fired, exp_samples: [{labels: '{alertname="ValuesMayRepeat"}', value: 11}]}
+  - name: a loss during an upgrade fires both alerts, because a replica of 2.0.0 keeps counting
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_epoch{namespace="n", pod="old"}', values: 1x9 3x10}
+      - {series: 'counter_shard_owned{namespace="n", pod="old"}', values: 1x20}
+      - {series: 'counter_epoch{namespace="n", pod="a"}', values: 1x9 3x10}
+      - {series: 'counter_holds_after_loss{namespace="n", pod="a"}', values: 1x20}
+      - {series: 'counter_on_hold{namespace="n", pod="a"}', values: 0x9 1x10}
+      - {series: 'counter_shard_owned{namespace="n", pod="a"}', values: 1x20}
+    promql_expr_test:
+      - eval_time: 20m
+        expr: *minutes_fired
+        exp_samples:
+          - {labels: '{alertname="CountingOnHold"}', value: 11}
+          - {labels: '{alertname="ValuesMayRepeat"}', value: 11}
+  - name: "CountingOnHold: is the only alert during a hold with a few timeouts, after the resume, and after a rollback"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_epoch{namespace="n", pod="a"}', values: 1x9 3x130 stale}
+      - {series: 'counter_holds_after_loss{namespace="n", pod="a"}', values: 1x140 stale}
+      - {series: 'counter_on_hold{namespace="n", pod="a"}', values: 0x9 1x119 0x10 stale}
+      - {series: 'counter_shard_owned{namespace="n", pod="a"}', values: 1x140 stale}
+      - {series: 'counter_epoch{namespace="n", pod="old"}', values: _x141 3x20}
+      - {series: 'counter_shard_owned{namespace="n", pod="old"}', values: _x141 1x20}
+      - {series: 'counter_increments_total{namespace="n", outcome="counted"}', values: 0+1000x9 9000x119 10000+1000x30}
+      - {series: 'counter_increments_total{namespace="n", outcome="on_hold"}', values: 0x9 1000+1000x119 120000x30}
+      - {series: 'counter_increments_total{namespace="n", outcome="not_counted"}', values: 0x99 30x60}
+      - series: counter_http_requests_total{namespace="n", route="/increment", code="503"}
+        values: 0x9 1000+1000x119 120000x30
+      - series: counter_http_request_duration_seconds_bucket{namespace="n", route="/increment", le="0.25"}
+        values: 0+1000x160
+      - series: counter_http_request_duration_seconds_count{namespace="n", route="/increment"}
+        values: 0+1000x99 100030+1000x60
+    promql_expr_test:
+      - {eval_time: 10m, expr: *firing, exp_samples: &on_hold [{labels: '{alertname="CountingOnHold"}', value: 1}]}
+      - {eval_time: 130m, expr: *firing, exp_samples: []}
+      - {eval_time: 160m, expr: *minutes_fired, exp_samples: [{labels: '{alertname="CountingOnHold"}', value: 120}]}
+  - name: "CountingOnHold: fires in a new cluster, and without a gap while the replicas are gone or start"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_on_hold{namespace="n", pod="a"}', values: NaN 1x8 stale}
+      - {series: 'counter_shard_owned{namespace="n", pod="a"}', values: 0 1x8 stale}
+      - {series: 'counter_on_hold{namespace="n", pod="b"}', values: _x40 NaN 0 1x18}
+      - {series: 'counter_shard_owned{namespace="n", pod="b"}', values: _x40 0 0 1x18}
+    promql_expr_test:
+      - {eval_time: 60m, expr: *minutes_fired, exp_samples: [{labels: '{alertname="CountingOnHold"}', value: 60}]}
+  - name: "CountingOnHold: resolves although a replica that is cut off from etcd has missed the resume"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_on_hold{namespace="n", pod="a"}', values: 1x9 0x10}
+      - {series: 'counter_shard_owned{namespace="n", pod="a"}', values: 1x20}
+      - {series: 'counter_on_hold{namespace="n", pod="b"}', values: 1x20}
+      - {series: 'counter_shard_owned{namespace="n", pod="b"}', values: 1x4 0x15}
+    promql_expr_test:
+      - {eval_time: 9m, expr: *firing, exp_samples: *on_hold}
+      - {eval_time: 10m, expr: *firing, exp_samples: []}
+  - name: "CountingOnHold: resolves after a rollback, because 2.0.0 ignores the hold"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_on_hold{namespace="n", pod="a"}', values: 1x9 stale}
+      - {series: 'counter_shard_owned{namespace="n", pod="a"}', values: 1x9 stale}
+      - {series: 'counter_shard_owned{namespace="n", pod="old"}', values: _x8 1x10}
+    promql_expr_test:
+      - {eval_time: 9m, expr: *firing, exp_samples: *on_hold}
+      - {eval_time: 10m, expr: *firing, exp_samples: []}
+  - name: "IncrementsFail: fires during a hold, if a tenth of the increments time out"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_increments_total{namespace="n", outcome="on_hold"}', values: 0+900x70}
+      - {series: 'counter_increments_total{namespace="n", outcome="not_counted"}', values: 0x60 100+100x9}
+    promql_expr_test:
+      - {eval_time: 63m, expr: *firing, exp_samples: &failing [{labels: '{alertname="IncrementsFail"}', value: 1}]}
+  - name: "IncrementsFail, IncrementsFailNowAndThen: the retries of an earlier hold hide no failures"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_increments_total{namespace="n", outcome="on_hold"}', values: 0+100000x30 3000000x40}
+      - {series: 'counter_increments_total{namespace="n", outcome="counted"}', values: 0x30 900+900x40}
+      - {series: 'counter_increments_total{namespace="n", outcome="unknown"}', values: 0x30 100+100x40}
+    promql_expr_test:
+      - {eval_time: 37m, expr: *firing, exp_samples: *failing}
+      - eval_time: 70m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="IncrementsFail"}', value: 1}
+          - {labels: '{alertname="IncrementsFailNowAndThen"}', value: 1}
   - name: AnotherDeploymentCounts
     interval: 1m
     input_series:

@@ -21,6 +21,8 @@
 - {series: 'counter_http_requests_total{namespace="n", route="/increment", code="200"}', values: 0+1000000x400}
 - {series: 'counter_refusals_total{namespace="n", reason="no_token"}', values: 0+10x400}
 - {series: 'counter_shard_owned{namespace="n", pod="a"}', values: 1x400}
+- {series: 'counter_on_hold{namespace="n", pod="a"}', values: '0x400'}
+- {series: 'counter_holds_after_loss{namespace="n", pod="a"}', values: 1x400}
 - {series: 'counter_room_used_ratio{namespace="n", pod="a"}', values: 0.1x400}
 - {series: 'counter_etcd_failures_total{namespace="n", reason="certificate"}', values: '0x400'}
 - {series: 'counter_epoch{namespace="n", pod="counter-1"}', values: 9x400}

@@ -153,7 +153,13 @@ def test_every_outcome_that_is_our_fault_pages():
 
 def test_duplicates_and_outages_without_outcome_page():
     assert CRITICAL.keys() >= {"ValuesMayRepeat", "AnotherDeploymentCounts", "EtcdDataDamaged"}
-    assert CRITICAL.keys() >= {"InternalErrors", "NoReplicaCounts", "NothingWatched", "WorkloadSilent"}
+    assert CRITICAL.keys() >= {
+        "InternalErrors",
+        "NoReplicaCounts",
+        "NothingWatched",
+        "WorkloadSilent",
+        "CountingOnHold",
+    }
 
 
 def test_every_alert_has_firing_test():

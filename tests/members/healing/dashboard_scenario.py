@@ -28,6 +28,9 @@ _REPLICA_PORTS = (9101, 9102, 9103)
 # The capacity, in bytes. About a thousand idempotency keys fill it.
 _CAPACITY = 200_000
 
+# The value that the tile "Count epoch" shows as "On hold".
+_ON_HOLD = -2
+
 _TILES = {panel["title"]: panel for panel in json.loads(DASHBOARD.read_text())["panels"] if panel["type"] == "stat"}
 
 
@@ -61,6 +64,7 @@ def dashboard(deployment, _rng):
         lose_volumes(deployment, 0, 1, 2)
         with _running_replicas(capacity=100 * _CAPACITY):
             _expect_bad_tiles("after a loss of data", {"Count epoch": "red"})
+            assert _value("Count epoch") == _ON_HOLD
             _write_targets(targets, [])  # as Kubernetes reports it when all pods are deleted
             wait_until(lambda: all(_value(title) is None for title in _TILES), "no tile keeps its value")
             _expect_bad_tiles("without any pod", dict.fromkeys(_TILES, "red"))
