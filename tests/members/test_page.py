@@ -4,6 +4,7 @@ import json
 import os
 import re
 import signal
+import subprocess
 import threading
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
@@ -90,9 +91,14 @@ def wait_for(description, poll):
 
 
 @pytest.fixture(scope="module")
-def run(programs, tmp_path_factory):
+def folder(tmp_path_factory):
+    return tmp_path_factory.mktemp("run")
+
+
+@pytest.fixture(scope="module")
+def run(programs, folder):
     browser.install()
-    with running(tmp_path_factory.mktemp("run"), programs, unused_port(), COUNTER_CLIENTS=json.dumps(CLIENTS)) as run:
+    with running(folder, programs, unused_port(), COUNTER_CLIENTS=json.dumps(CLIENTS)) as run:
         for name, total in TOTALS.items():
             increment(run, f"{name}?by={total}")
         yield run
@@ -168,6 +174,22 @@ def hanging(run, *names):
     finally:
         for process in processes:
             os.kill(process, signal.SIGCONT)
+
+
+@contextmanager
+def on_hold(programs, folder, count_epoch):
+    """Put counting on hold during the block. Use etcdctl, because `ha-counter hold` needs Kubernetes."""
+    etcdctl = [programs / "etcdctl", f"--endpoints=127.0.0.1:{int((folder / 'first-port').read_text())}"]
+
+    def decide(value):
+        subprocess.run([*etcdctl, "put", "resumed", value], check=True)
+        subprocess.run([*etcdctl, "del", "--prefix", "w/"], check=True)
+
+    decide(f"1700000000 {count_epoch} manual")
+    try:
+        yield
+    finally:
+        decide(f"1700000001 {count_epoch}")
 
 
 def test_first_counters_are_listed_as_links(run, page, gateway):
@@ -287,6 +309,22 @@ def test_each_problem_has_its_own_line(page, gateway):
     wait_for("the problems", lambda: "Two." in page["state"])
     assert re.split("\n+", page["state"]) == ["<b>One</b>. See a <b>.", "Two."]
     assert texts(page, "#state code") == ["a <b>"]
+
+
+def test_hold_is_shown_and_refuses_click(programs, folder, run, page, gateway):
+    reason = "Counting is on hold since 2023-11-14 22:13:20 UTC, because an operator has stopped it."
+    page.driver.get(f"{gateway.url}/#stopped")
+    count_epoch = wait_for("the count epoch", lambda: re.fullmatch(r"\d+", page["epoch"]))[0]
+    with on_hold(programs, folder, count_epoch):
+        wait_for("the hold", lambda: "on hold" in page["state"])
+        assert texts(page, "#state.trouble p")[0].startswith(f"{reason} To continue, run ha-counter resume")
+        page.button().click()
+        wait_for("the refusal", lambda: page["message"].endswith(f"was refused: {reason}"))
+        assert page.violations() == []
+    wait_for("the end of the hold", lambda: page["state"] == browser.HEALTHY)
+    increment(run, "stopped")
+    gateway.wait_for_polls("/fetch/stopped", 3)  # a retry would be as frequent as the polls
+    assert page.count() == 1
 
 
 def test_advice_fits_a_run_without_kubernetes(run, page, gateway):

@@ -332,8 +332,11 @@ function showClick(name, text) {
 async function increment(name, key) {
   const response = await send(withCounter("increment", name), { method: "POST", headers: { "Idempotency-Key": key } });
   if (!response.ok) {
-    // A proxy's error has no `outcome`, and is never final. A gateway may respond with 404 while no replica is ready.
     const { message, outcome } = await response.json();
+    // A hold may last for hours. A retry would then count when nobody waits for the number any more.
+    const [hold] = message?.match(/^Counting is on hold.*?\./) ?? [];
+    if (hold) throw new Refusal(hold);
+    // A proxy's error has no `outcome`, and is never final. A gateway may respond with 404 while no replica is ready.
     if (!outcome || response.status >= 500) throw new Error(response.status);
     if (response.status === 409) return "This click may have been counted, but its number is lost.";
     throw new Refusal(message);

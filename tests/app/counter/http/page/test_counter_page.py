@@ -81,6 +81,7 @@ def test_page_uses_only_relative_urls(page):
         """error(404, "404 page not found"), error(409, '{"message": "Conflict"}')""",  # from a proxy
         """lost, lost, error(400, '{"outcome": "not_counted"}')""",
         """lost, lost, error(409, '{"outcome": "unknown"}')""",
+        """lost, lost, error(503, '{"outcome": "unknown", "message": "Counting is on hold since noon."}')""",
     ],
 )
 def test_click_is_retried_until_response_is_final(page, responses):
