@@ -2,6 +2,7 @@
 
 import sys
 
+from cli import other_history
 from cli.deployed import holds, losses
 from cli.deployment import Deployment
 from ha_counter.errors import CommandError
@@ -25,7 +26,8 @@ def resume(deployment: Deployment, yes: bool) -> None:
     if hold is None:
         print("counting is not on hold")
         return
-    text = f"{hold.describe()}.\n{losses.describe_current(deployment)}"
+    takeover = other_history.check_resume(deployment, hold) if holds.is_automatic(deployment) else ""
+    text = "\n".join(filter(None, [f"{hold.describe()}.", losses.describe_current(deployment), takeover]))
     if yes:
         print(text, file=sys.stderr)
     else:

@@ -1,4 +1,4 @@
-"""The part of a restore's confirmation prompt that concerns the bucket, which may have another history of the count."""
+"""The parts of `restore` and `resume` that concern the bucket, which may have another history of the count."""
 
 import sys
 from collections.abc import Mapping
@@ -12,6 +12,7 @@ from cli.deployed.totals import Totals
 from cli.deployment import Deployment
 from ha_counter.errors import CommandError
 from ha_counter.kube.objects import named
+from service.holds import Hold, HoldReason
 from tools.confirmation import prompt
 from tools.steps import Steps
 
@@ -20,9 +21,11 @@ _OVERVIEW_TIMEOUT = 10.0
 
 _EFFECT = (
     "Each counter continues from the larger of its two totals, in a new count epoch, even if one history has deleted "
-    "the counter. A retry with an idempotency key that only the other history knows is counted again. This deployment "
-    "then writes to the bucket. The other deployment must have stopped counting, or the two return duplicate values."
+    "the counter. A retry with an idempotency key that only the other history knows is counted again. What the other "
+    "deployment counts from now on is not merged."
 )
+
+_TAKEOVER = "this deployment takes {} over. Any other deployment of this count will then stop counting."
 
 
 def exists(deployment: Deployment) -> bool:
@@ -37,8 +40,6 @@ def describe_risk(deployment: Deployment) -> str:
     try:
         bucket = _bucket_status(deployment)
     except CommandError as error:
-        if deployment.kube.get(named("Deployment", deployment.namespace, "etcd-backup")) is None:
-            return ""
         return (
             "Warning: the backup service or its bucket may have higher totals, and this restore may discard them "
             f"permanently ({error})."
@@ -83,7 +84,42 @@ def confirm_merge(deployment: Deployment, yes: bool) -> None:
         prompt(text, "Has the other deployment stopped? [y/N]", ("y", "yes"), hint)
 
 
+def check_resume(deployment: Deployment, hold: Hold) -> str:
+    """Return what a resume does to the bucket, or "" if it changes nothing there.
+
+    Raises CommandError if the bucket has another history, or had one and can't be read now.
+    """
+    try:
+        bucket = _bucket_status(deployment)
+    except CommandError as error:
+        if hold.reason is HoldReason.OTHER_HISTORY:
+            raise _unmerged_error(deployment, f" To check that, the backup service must answer: {error}.") from None
+        return "The backup service does not answer. If it has a bucket, " + _TAKEOVER.format("that")
+    if not bucket or bucket["read_only"]:
+        return ""
+    if bucket["has_other_history"] if bucket["is_readable"] else hold.reason is HoldReason.OTHER_HISTORY:
+        unreadable = f" The bucket can't be read now: {bucket['problem'] or 'try again in a few seconds'}."
+        raise _unmerged_error(deployment, "" if bucket["is_readable"] else unreadable)
+    return "" if bucket["age"] is not None else "Once it counts, " + _TAKEOVER.format(f"the bucket {bucket['url']}")
+
+
+def _unmerged_error(deployment: Deployment, detail: str) -> CommandError:
+    return CommandError(
+        f"counting stays on hold, because the bucket has another history of the count.{detail}\n"
+        f"To merge the two, put the other deployment on hold, and run `{deployment.command('restore', 'latest')}`.\n"
+        f"To drop the other history, run `{deployment.command('snapshot')}`, and with the name that it prints, "
+        f"`{deployment.command('restore', 'NAME', '--count', 'back')}`.\n"
+        "Then raise the counters, and resume. To keep the other deployment instead, see "
+        "docs/recovery.md#merge-two-deployments"
+    )
+
+
 def _bucket_status(deployment: Deployment) -> Mapping[str, Any]:
     """Return the backup service's bucket status, or {} if no bucket is configured. Raises CommandError."""
-    overview = commands.overview(backup_client(deployment.kube, deployment.namespace, _OVERVIEW_TIMEOUT))
+    try:
+        overview = commands.overview(backup_client(deployment.kube, deployment.namespace, _OVERVIEW_TIMEOUT))
+    except CommandError:
+        if deployment.kube.get(named("Deployment", deployment.namespace, "etcd-backup")) is None:
+            return {}
+        raise
     return overview["offsite"] or {}

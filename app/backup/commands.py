@@ -153,6 +153,8 @@ def describe_bucket(offsite: Mapping[str, Any]) -> str:
     copy = "no complete copy since backup started" if age is None else f"newest copy {age:,.0f} s old"
     if offsite.get("read_only"):
         copy = "read-only"
+    elif offsite.get("awaits_resume"):
+        copy = "no uploads until counting is resumed"
     return "; ".join(filter(None, (offsite.get("url"), copy, offsite["problem"])))
 
 

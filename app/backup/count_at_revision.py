@@ -10,7 +10,8 @@ from aetcd.rpc import RangeRequest, RequestOp, TxnRequest
 from etcd import keys
 from etcd.member import MemberClient
 from etcd.operations import prefix_request
-from service.epochs import FIRST_EPOCH
+from service.epochs import FIRST_EPOCH, Epoch
+from service.holds import parse_acceptance
 
 # A counter's name and its total, which is None if it is invalid.
 NamedTotal = tuple[str, int | None]
@@ -26,6 +27,7 @@ class CountAtRevision:
         as_of: A timestamp. The count includes all values that clients had received by that time.
         named_counters: The number of named counters, or None if they were not read.
         named_sum: The sum of the named counters' valid totals, or None if they were not read.
+        is_accepted: Whether the count epoch is known, and needs no `ha-counter resume`.
     """
 
     epoch: int
@@ -35,6 +37,7 @@ class CountAtRevision:
     as_of: datetime
     named_counters: int | None = None
     named_sum: int | None = None
+    is_accepted: bool = True
 
     def with_totals(self, totals: Iterable[NamedTotal]) -> Self:
         """Return a copy with `named_counters` and `named_sum` calculated from `totals`."""
@@ -46,19 +49,25 @@ def read_count(etcd: MemberClient, revision: int = 0) -> CountAtRevision:
     """Read the count at a revision with a quorum read. Revision 0 means the newest. Raises EtcdError."""
     ranges = (
         RangeRequest(key=keys.EPOCH, revision=revision),
+        RangeRequest(key=keys.RESUMED, revision=revision),
         RangeRequest(key=keys.total_key(""), revision=revision),
         prefix_request(b"c/", revision),  # the shards of format 1, see counter/protocol/format_1.py
     )
     as_of = datetime.now(UTC)  # taken before the read, so that the count includes all values returned by this time
     response = etcd.transact(TxnRequest(success=[RequestOp(request_range=each) for each in ranges]))
-    epoch, total, shards = ([pair.value for pair in part.response_range.kvs] for part in response.responses)
+    stored_epoch, resumed, total, shards = (
+        [pair.value for pair in part.response_range.kvs] for part in response.responses
+    )
+    epoch = keys.epoch_in(stored_epoch[0]) if stored_epoch else Epoch(FIRST_EPOCH, 0)
     return CountAtRevision(
-        keys.epoch_in(epoch[0]).number if epoch else FIRST_EPOCH,
+        epoch.number,
         int(response.header.cluster_id),
         revision or int(response.header.revision),
         # An invalid total counts as 0, so that it does not prevent the backup of all other data.
         sum(map(keys.first_number, total or shards)),
         as_of,
+        is_accepted=not resumed
+        or (epoch.restored_view is None and parse_acceptance(resumed[0]).count_epoch == epoch.count_epoch),
     )
 
 

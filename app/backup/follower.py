@@ -29,13 +29,14 @@ class Follower:
     """Writes etcd's changes to the journal, using two background threads.
 
     Attributes:
+        etcd: The client for quorum reads.
         last_complete: The count at the last time that the journal had caught up with etcd, or None if it never has.
     """
 
     def __init__(self, endpoints: Sequence[Endpoint], metrics: Metrics, journal: Journal, problems: Problems) -> None:
         self.last_complete: CountAtRevision | None = None
         self._endpoints = itertools.cycle(endpoints)
-        self._etcd = EtcdClient(endpoints, "backup", metrics.registry)
+        self.etcd = EtcdClient(endpoints, "backup", metrics.registry)
         self._journal = journal
         self._problems = problems
         self._watch: Watch | None = None
@@ -51,11 +52,11 @@ class Follower:
         self._stopping.set()
         if self._watch is not None:
             self._watch.close()
-        self._etcd.close()
+        self.etcd.close()
 
     def read_count(self) -> CountAtRevision:
         """Return the current count from a quorum read. Raises EtcdError."""
-        return read_count(self._etcd)
+        return read_count(self.etcd)
 
     def catch_up(self) -> None:
         """Wait until the journal reaches etcd's current revision, and sync the journal to disk. Raises FAILURES.

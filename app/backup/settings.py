@@ -84,6 +84,12 @@ class Settings(EtcdSettings):
     offsite_read_only: bool = variable(
         "OFFSITE_READ_ONLY", parse_boolean, "true for a rehearsal with another stack's bucket, or false", "false"
     )
+    holds_after_loss: bool = variable(
+        "HOLD_AFTER_LOSS",
+        parse_boolean,
+        "false to take the bucket over without a resume, and to keep counting beside another history (default: true)",
+        "true",
+    )
     # EKS injects the first two variables for IRSA, or the next two for Pod Identity.
     role_arn: str = variable("AWS_ROLE_ARN", str, "without an access key: the IAM role (IRSA)", "")
     web_identity_token_file: str = variable("AWS_WEB_IDENTITY_TOKEN_FILE", str, "the file with the token for STS", "")

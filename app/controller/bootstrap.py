@@ -248,8 +248,8 @@ def _other_history_message(situation: _Situation) -> str:
         advice = missing_source_message(situation.request, bucket)
     elif bucket.is_readable:
         advice = (
-            "make sure that the other deployment has stopped, and run `ha-counter restore latest`. Each counter then "
-            "continues from the larger of its two totals. To keep the other deployment instead, see "
+            "to continue here, put the other deployment on hold, and run `ha-counter restore latest`. Each counter "
+            "then continues from the larger of its two totals. To keep the other deployment instead, see "
             "docs/recovery.md#merge-two-deployments"
         )
     else:

@@ -10,6 +10,7 @@ Only this module parses or encodes the key's value:
 | ------------ | ------------------------------------------------------------------------------------- |
 | `T C`        | replicas may count in count epoch C. An operator decided that at Unix time T, or 0    |
 | `T C manual` | an operator has put counting on hold at Unix time T. C was accepted before that       |
+| `T C bucket` | the same, but the backup service did it, because the bucket has another history       |
 | `0 0 empty`  | etcd began without data, and no count epoch is accepted yet                           |
 """
 
@@ -24,12 +25,25 @@ class HoldReason(StrEnum):
     LOSS = "loss"
     EMPTY = "empty"
     MANUAL = "manual"
+    OTHER_HISTORY = "bucket"
 
 
 _CAUSES = {
     HoldReason.LOSS: "increments may have been lost",
     HoldReason.EMPTY: "the deployment began without data, and may have had a count before",
     HoldReason.MANUAL: "an operator has stopped it",
+    HoldReason.OTHER_HISTORY: "the bucket has another history of the count, which has to be merged",
+}
+
+_RAISE = "the counters to the highest numbers that you have stored (docs/recovery.md#raise-the-counters)"
+_REMEDIES = {
+    HoldReason.LOSS: f"Raise {_RAISE}. Then run `ha-counter resume`",
+    HoldReason.EMPTY: f"If it had one, raise {_RAISE}. Then run `ha-counter resume`",
+    HoldReason.MANUAL: "To continue, run `ha-counter resume`",
+    HoldReason.OTHER_HISTORY: (
+        "If this deployment should count, follow docs/recovery.md#the-bucket-has-another-history. "
+        "Then run `ha-counter resume`"
+    ),
 }
 
 
@@ -47,13 +61,7 @@ class Hold:
 
     def advice(self) -> str:
         """Return `describe`, and what an operator has to do."""
-        if self.reason is HoldReason.MANUAL:
-            return f"{self.describe()}. To continue, run `ha-counter resume`."
-        condition = "If it had one, raise" if self.reason is HoldReason.EMPTY else "Raise"
-        return (
-            f"{self.describe()}. {condition} the counters to the highest numbers that you have stored "
-            "(docs/recovery.md#raise-the-counters). Then run `ha-counter resume`."
-        )
+        return f"{self.describe()}. {_REMEDIES[self.reason]}."
 
 
 @dataclass(frozen=True)
@@ -61,7 +69,7 @@ class Acceptance:
     """The value of the key `resumed`.
 
     Attributes:
-        decided_at: The Unix time of an operator's decision, or 0 if there was none. It grows with each decision, so
+        decided_at: The Unix time of the last hold or resume, or 0 if there was none. It grows with each decision, so
             the replicas can tell whether restored data lack the last one.
         count_epoch: The accepted count epoch.
         reason: Why counting was put on hold, or None if only a new count epoch puts it on hold.
@@ -75,7 +83,9 @@ class Acceptance:
         """Return the hold in this count epoch, or None if replicas may count."""
         if holds_after_loss and count_epoch != self.count_epoch:
             return Hold(count_epoch, HoldReason.EMPTY if self.reason is HoldReason.EMPTY else HoldReason.LOSS)
-        return Hold(self.decided_at, self.reason) if self.reason is HoldReason.MANUAL else None
+        if self.reason is HoldReason.MANUAL or (holds_after_loss and self.reason is HoldReason.OTHER_HISTORY):
+            return Hold(self.decided_at, self.reason)
+        return None
 
     def followed_by(self, count_epoch: int, reason: HoldReason | None) -> Self:
         """Return a later decision, even if this machine's clock is behind."""

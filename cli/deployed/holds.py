@@ -47,10 +47,15 @@ def print_advice(deployment: Deployment) -> None:
             print(deployment.complete_commands(hold.advice()), file=sys.stderr)
 
 
+def is_automatic(deployment: Deployment) -> bool:
+    """Return whether a loss or another history puts counting on hold. Without replicas, assume the default."""
+    counter = deployment.kube.get(named("Deployment", deployment.namespace, "counter-deployment"))
+    return counter is None or _variables(counter["spec"]["template"]).get(_HOLD_AFTER_LOSS) == "true"
+
+
 def describe_loss(deployment: Deployment) -> str:
     """Return a sentence for confirmation prompts, which says what happens if increments are lost."""
-    counter = deployment.kube.get(named("Deployment", deployment.namespace, "counter-deployment"))
-    if counter is None or _variables(counter["spec"]["template"]).get(_HOLD_AFTER_LOSS) == "true":
+    if is_automatic(deployment):
         return "If increments may be lost, nothing is counted afterwards until you resume counting."
     return "If increments are lost, clients get duplicates until you raise the counters."
 

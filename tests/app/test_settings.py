@@ -26,6 +26,7 @@ def test_unset_variables_have_defaults():
         "max_upload_bytes": 8 << 30,
         "offsite_region": "us-east-1",
         "offsite_read_only": False,
+        "holds_after_loss": True,
         **{f"offsite_{name}": "" for name in ("url", "endpoint", "authority", "owner", "former_owner")},
         **{f"offsite_{name}": "" for name in ("namespace", "access_key_id", "secret_access_key")},
         **dict.fromkeys(("role_arn", "web_identity_token_file", "sts_url", "agent_url", "agent_token_file"), ""),

@@ -1,5 +1,7 @@
 """`hold` and `resume` with fake replicas. tests/members runs them with real ones."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from ha_counter.kube.objects import named
@@ -80,6 +82,37 @@ def test_resume_without_hold_changes_nothing(run, replica, capsys):
 
     assert (run("resume"), changes(replica)) == (0, [])
     assert capsys.readouterr().out == "counting is not on hold\n"
+
+
+BUCKET = {"url": "s3://numbers", "age": None, "problem": None, "read_only": False}
+BUCKET |= {"is_readable": True, "has_other_history": False}
+
+
+@pytest.mark.parametrize(
+    ("reason", "bucket", "code", "text"),
+    [
+        ("loss", {}, 0, "takes the bucket s3://numbers over. Any other deployment of this count will then stop"),
+        ("loss", {"age": 1.5}, 0, ""),
+        ("loss", {"read_only": True}, 0, ""),
+        ("loss", {"has_other_history": True}, 1, "To drop the other history"),
+        ("loss", {"has_other_history": True, "is_readable": False}, 0, "takes the bucket"),
+        ("loss", None, 0, "If it has a bucket, this deployment takes that over"),
+        ("bucket", {"has_other_history": True}, 1, "`ha-counter restore latest --context prod"),
+        ("bucket", {"is_readable": False, "problem": "the keys are refused"}, 1, "now: the keys are refused"),
+        ("bucket", None, 1, "the backup service must answer"),
+        ("bucket", {}, 0, "takes the bucket"),
+    ],
+)
+def test_resume_depends_on_the_bucket(run, kube, replica, backup, capsys, reason, bucket, code, text):
+    hold = {"since": 1_800_000_000, "reason": reason}
+    replica.answers["GET /hold"] = json_answer({"hold": hold, "count_epoch": 1_800_000_000})
+    kube.put(named("Deployment", NAMESPACE, "etcd-backup"))
+    overview = backup.overview("") | {"offsite": BUCKET | (bucket or {})}
+    backup.overview = Mock(return_value=overview, side_effect=OSError if bucket is None else None)
+
+    assert (run("resume", "--yes"), changes(replica)) == (code, [] if code else [RESUME])
+    error = capsys.readouterr().err
+    assert text in error if text else "bucket" not in error
 
 
 @pytest.mark.usefixtures("backup")

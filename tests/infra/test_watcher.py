@@ -159,7 +159,9 @@ def test_up_warns_about_bucket_problem(bucket_warnings, problem, ending):
     assert warning.endswith(ending)
 
 
-@pytest.mark.parametrize("healthy", [{"age": 0.5}, {"read_only": True}], ids=["production", "rehearsal"])
+@pytest.mark.parametrize(
+    "healthy", [{"age": 0.5}, {"read_only": True}, {"awaits_resume": True}], ids=["production", "rehearsal", "copy"]
+)
 def test_failed_first_upload_causes_no_warning(cluster, bucket_warnings, monkeypatch, healthy):
     monkeypatch.setattr(watcher, "MIN_PROBLEM_DURATION", 600)
     monkeypatch.setattr(watcher, "_QUICK_INTERVAL", 0)

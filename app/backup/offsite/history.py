@@ -37,6 +37,8 @@ class History:
 
     def is_other(self, stored: StoredObject) -> bool:
         """Return whether an object in the bucket belongs to another history. This does not read the volume."""
+        if self._running is not None and stored.cluster == self._running.cluster:
+            return False  # even if a late request of the controller has named an earlier cluster
         if self._current is not None:
             cluster, epoch = self._current
             if stored.cluster == cluster:

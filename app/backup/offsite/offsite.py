@@ -1,6 +1,9 @@
 """Synchronization with the bucket.
 
 While etcd is reachable, the backup service uploads to the bucket. Otherwise it checks the bucket for newer data.
+
+Of two deployments with one bucket, only one counts. A deployment takes the bucket over only once an operator has
+resumed it, and the other deployment then puts itself on hold.
 """
 
 import math
@@ -11,12 +14,14 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from backup.backlog import Backlog
+from backup.count_at_revision import CountAtRevision
 from backup.follower import Follower
 from backup.metrics import Metrics
 from backup.offsite.bucket import BEGINNING, Bucket, StoredObject, StoredSnapshot
 from backup.offsite.download import Downloader
 from backup.offsite.errors import OffsiteError, Reason
 from backup.offsite.history import History
+from backup.offsite.hold import hold_for_other_history
 from backup.problems import FAILURES, Problems
 from backup.settings import Settings
 from backup.snapshots import Snapshot, Snapshots
@@ -65,6 +70,7 @@ class Offsite:
         self._downloader = Downloader(settings, self._bucket, snapshots, write_lock)
         self._owner, self._former_owner = settings.offsite_owner, settings.offsite_former_owner
         self._is_read_only = settings.offsite_read_only
+        self._holds_after_loss = settings.holds_after_loss
         self._namespace, self._rendered_namespace = settings.namespace, settings.offsite_namespace
         self._history = History(snapshots)
         self._snapshots = snapshots
@@ -72,7 +78,8 @@ class Offsite:
         self._follower = follower
         self._backlog = backlog
         self._problems = problems
-        self._started_at = time.monotonic()
+        self._started_at = self._uploads_due_at = time.monotonic()
+        self._awaits_resume = False
         self._next_check = self._next_upload = 0.0
         self._newest: StoredSnapshot | None = None  # the bucket's newest snapshot, as of the last listing
         self._newest_object: StoredObject | None = None  # `_newest`, or a journal piece from a later epoch
@@ -83,7 +90,7 @@ class Offsite:
 
     def start(self, stopping: threading.Event) -> None:
         """Start the threads. Call this only after the volume has been read."""
-        self._started_at = time.monotonic()
+        self._started_at = self._uploads_due_at = time.monotonic()
         for kind, work in ((_SNAPSHOTS, self._exchange_snapshots), (_JOURNAL, self._upload_journal)):
             threading.Thread(target=self._run_repeatedly, args=(kind, work, stopping), name=kind, daemon=True).start()
 
@@ -108,6 +115,7 @@ class Offsite:
             "age": self._age(),
             "problem": self._problem(),
             "read_only": self._is_read_only,
+            "awaits_resume": self._awaits_resume,
             "last_epoch": self._newest_object.version.epoch if self._newest_object else 0,
             "may_have_count": self._may_have_count,
             "has_other_history": self._other_history() is not None,
@@ -124,9 +132,9 @@ class Offsite:
 
     def set_gauges(self, metrics: Metrics) -> None:
         def age() -> float:
-            if self._is_read_only:
+            if self._is_read_only or self._awaits_resume:
                 return math.nan
-            return time.monotonic() - self._started_at if (seconds := self._age()) is None else seconds
+            return time.monotonic() - self._uploads_due_at if (seconds := self._age()) is None else seconds
 
         metrics.add_offsite(age, reason=lambda: (self._problem() or "none").partition(":")[0])
 
@@ -172,15 +180,38 @@ class Offsite:
         self._history.note_running(current)
         is_new_writer = not self._is_read_only and current.cluster != self._allowed_cluster
         if is_new_writer or time.monotonic() >= self._next_check:
-            self._check_bucket()
+            self._check_bucket_or_hold(current.cluster)
             self._next_check = time.monotonic() + CHECK_INTERVAL
         if self._is_read_only:
+            return True
+        self._awaits_resume = self._needs_resume(current)
+        if self._awaits_resume:
+            self._complete_at, self._uploads_due_at = None, time.monotonic()
             return True
         # Record the cluster on the volume before uploading. Otherwise its objects would later be mistaken for another
         # history.
         self._snapshots.add_cluster(current.cluster, current.epoch)
         self._allowed_cluster = current.cluster
         return self._upload_snapshot_if_due(current.cluster)
+
+    def _check_bucket_or_hold(self, cluster: int) -> None:
+        """Call `_check_bucket`. If that finds another history of this stack, put counting on hold."""
+        try:
+            self._check_bucket()
+        except OffsiteError:
+            if self._holds_after_loss and self._is_readable and self._other_history():
+                self._awaits_resume = False  # a resume is refused now
+                hold_for_other_history(self._follower.etcd, cluster)
+            raise
+
+    def _needs_resume(self, current: CountAtRevision) -> bool:
+        """Return whether uploads have to wait for an operator, because they could stop another deployment.
+
+        The snapshot volume can't show that this deployment has been the writer, because it may be a copy, too.
+        """
+        newest = self._newest_object
+        is_writer = bool(self._allowed_cluster) or (newest is not None and newest.cluster == current.cluster)
+        return self._holds_after_loss and not current.is_accepted and not is_writer
 
     def _fill_volume(self) -> bool:
         try:
@@ -231,7 +262,7 @@ class Offsite:
             self._allowed_cluster = 0
             advice = (
                 f"{self._bucket.url} has another history of the count, in epoch {other.version.epoch}, so this "
-                "deployment uploads nothing. Make sure that the other deployment has stopped, and run "
+                "deployment uploads nothing. To continue here, put the other deployment on hold, and run "
                 "`ha-counter restore latest` in this one. Each counter then continues from the larger of its two "
                 "totals. To keep the other deployment instead, see docs/recovery.md#merge-two-deployments"
             )

@@ -148,7 +148,7 @@ def _backup_fields(status: Mapping[str, Any]) -> dict[str, object]:
     return {
         "snapshot_age": status.get("snapshot_age"),
         "log_lag": status.get("log_lag"),
-        "offsite": offsite and {name: offsite.get(name) for name in ("age", "problem", "read_only")},
+        "offsite": offsite and {name: offsite.get(name) for name in ("age", "problem", "read_only", "awaits_resume")},
     }
 
 

@@ -152,7 +152,8 @@ class _Watcher:
         """
         deadline = time.monotonic() + MIN_PROBLEM_DURATION
         while bucket := self._status_of(Workload.BACKUP).get("offsite"):
-            if not bucket["problem"] and (bucket["is_readable"] if bucket["read_only"] else bucket["age"] is not None):
+            only_reads = bucket["read_only"] or bucket.get("awaits_resume")
+            if not bucket["problem"] and (bucket["is_readable"] if only_reads else bucket["age"] is not None):
                 break
             if time.monotonic() >= deadline:
                 status_command = f"ha-counter status --namespace {self._namespace}"

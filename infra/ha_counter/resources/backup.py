@@ -117,6 +117,7 @@ def _bucket_variables(settings: Settings) -> dict[str, str]:
         "OFFSITE_NAMESPACE": settings["namespace"],
         "OFFSITE_FORMER_OWNER": settings["offsite_former_owner"],
         "OFFSITE_READ_ONLY": "true" if settings["offsite_read_only"] else "",
+        "HOLD_AFTER_LOSS": "false" if settings["hold"] == "never" else "",
     }
     return {name: text for name, text in texts.items() if text}
 

@@ -74,10 +74,13 @@ class Deployment:
         data: The member's data, or None.
         first_known_epoch: The epoch of the first snapshot on the current volume, or None.
         continued_clusters: The clusters whose data this deployment has downloaded, except as a rehearsal.
+        is_accepted: Whether no `resume` is due. A copy can be created without it.
+        holds: How often the backup service has tried to put counting on hold.
         overwritten: The bucket's snapshots that this deployment superseded with an upload that lacked some increments.
     """
 
-    def __init__(self, folder, bucket, *, is_rehearsal=False):
+    def __init__(self, folder, bucket, *, is_rehearsal=False, is_accepted=True, holds_after_loss=True):
+        self.is_accepted, self.holds, self._holds_after_loss = is_accepted, 0, holds_after_loss
         self.data, self.is_running, self.is_rehearsal = None, False, is_rehearsal
         self.continued_clusters, self.overwritten = set(), []
         self._folder, self._bucket = folder, bucket
@@ -102,6 +105,7 @@ class Deployment:
             offsite_owner=self._owner,
             offsite_former_owner=newest.owner if newest else "",
             offsite_read_only=self.is_rehearsal,
+            holds_after_loss=self._holds_after_loss,
             namespace="",
             offsite_namespace="",
         )
@@ -131,7 +135,8 @@ class Deployment:
         """Run one iteration of the backup service's bucket synchronization, and take a snapshot."""
         self._offsite._next_check = 0
         try:
-            self._offsite._exchange_snapshots()
+            with patch.object(offsite, "hold_for_other_history", self._hold):
+                self._offsite._exchange_snapshots()
         except OffsiteError as error:
             assert not str(error).startswith(Reason.LOCAL)  # noqa: PT017 - the call may also succeed
         if self.is_running:
@@ -177,15 +182,20 @@ class Deployment:
 
     # Methods that stand in for `Follower` and `Downloader`
 
+    etcd = None
+
     def read_count(self):
         if not self.is_running:
             raise EtcdError("no quorum")
-        return _describe(self.data)
+        return replace(_describe(self.data), is_accepted=self.is_accepted)
 
     def fill_volume(self, stored_snapshots):
         self._save(self._bucket.data[stored_snapshots[0]])
         if not self.is_rehearsal:
             self.continued_clusters.add(stored_snapshots[0].cluster)
+
+    def _hold(self, _etcd, _cluster):
+        self.holds += 1
 
     def _save(self, data):
         self._contents[self._snapshots.add(Path("/dev/null"), "schedule", _describe(data)).name] = data

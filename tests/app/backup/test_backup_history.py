@@ -44,19 +44,24 @@ def test_single_deployment_never_reports_another_history(tmp_path, began_from_fi
     for seed in SEEDS:
         rng, bucket, events = random.Random(seed), InMemoryBucket(), []
         deployment = deploy(tmp_path, bucket)
+        copy = deploy(tmp_path, bucket, is_accepted=False)  # nobody resumes it
         if began_from_file:
             deployment.restore_file(deployment.data)
             deployment.count_and_upload()
         for _ in range(EVENTS_PER_SEED):
-            events.append(event := choose(rng, EVENTS | {"toggle_bucket": 1, "rehearse": 1}))
+            events.append(event := choose(rng, EVENTS | {"toggle_bucket": 1, "rehearse": 1, "copy": 1, "run_copy": 3}))
             if event == "toggle_bucket":
                 bucket.is_reachable = not bucket.is_reachable
             elif event == "rehearse":
                 deploy(tmp_path, bucket, is_rehearsal=True)
+            elif event == "copy":
+                copy = deploy(tmp_path, bucket, is_accepted=False)
+            elif event == "run_copy":
+                getattr(copy, choose(rng, EVENTS))()
             else:
                 getattr(deployment, event)()
 
-            assert not deployment.status["has_other_history"], f"seed {seed}: {events}"
+            assert (deployment.status["has_other_history"], deployment.holds) == (False, 0), f"seed {seed}: {events}"
 
 
 @pytest.mark.slow
@@ -155,6 +160,66 @@ def test_restore_without_bucket_is_reported(tmp_path, source, meanwhile, afterwa
 
     assert deployment.status["has_other_history"]
     assert_merge_keeps_both_histories(deployment, bucket)
+
+
+def test_copy_takes_bucket_over_only_when_resumed(tmp_path):
+    bucket = InMemoryBucket()
+    first, copy = deploy(tmp_path, bucket), deploy(tmp_path, bucket, is_accepted=False)
+    first.count_and_upload()
+    assert (bucket.newest, first.holds, copy.status["awaits_resume"]) == (first.data, 0, True)
+
+    copy.is_accepted = True
+    copy.run_backup()
+    first.count_and_upload()
+
+    assert (bucket.newest, first.holds, copy.holds, copy.status["awaits_resume"]) == (copy.data, 1, 0, False)
+
+
+def test_unresumed_copy_leaves_emptied_bucket_alone(tmp_path):
+    bucket = InMemoryBucket()
+    deploy(tmp_path, bucket)
+    copy = deploy(tmp_path, bucket, is_accepted=False)
+
+    bucket.data.clear()
+    copy.run_backup()
+
+    assert bucket.newest is None
+
+
+def test_writer_keeps_uploading_after_its_own_loss(tmp_path):
+    """Otherwise, a new snapshot volume would take the objects from before `restore --file` for another history."""
+    bucket = InMemoryBucket()
+    deployment = deploy(tmp_path, bucket)
+
+    deployment.is_accepted = False
+    deployment.restore_file(deployment.data)
+    deployment.run_backup()
+    deployment.replace_volume()
+    deployment.count_and_upload()
+
+    assert (bucket.newest, deployment.holds) == (deployment.data, 0)
+
+
+def test_hold_never_neither_waits_nor_holds(tmp_path):
+    bucket = InMemoryBucket()
+    first = deploy(tmp_path, bucket, holds_after_loss=False)
+    copy = deploy(tmp_path, bucket, is_accepted=False, holds_after_loss=False)
+
+    first.count_and_upload()
+
+    assert (bucket.newest, first.status["has_other_history"], first.holds) == (copy.data, True, 0)
+
+
+def test_late_record_of_earlier_epoch_causes_no_hold(tmp_path):
+    bucket = InMemoryBucket()
+    deployment = deploy(tmp_path, bucket)
+    earlier = deployment.data
+    deployment.begin_epoch()
+    deployment.count_and_upload()
+
+    deployment._offsite.note_record(earlier.cluster, earlier.version.epoch)
+
+    assert not deployment.status["has_other_history"]
 
 
 def test_empty_epoch_with_snapshots_is_not_reported(tmp_path):

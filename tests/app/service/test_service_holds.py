@@ -12,6 +12,7 @@ from service.holds import Acceptance, Hold, HoldReason, parse_acceptance
         (b"0 0 empty", Hold(70, HoldReason.EMPTY), None),
         (b"80 70 manual", Hold(80, HoldReason.MANUAL), Hold(80, HoldReason.MANUAL)),
         (b"65 60 manual", Hold(70, HoldReason.LOSS), Hold(65, HoldReason.MANUAL)),
+        (b"80 70 bucket", Hold(80, HoldReason.OTHER_HISTORY), None),
         (b"80 70 of a later release", Hold(80, HoldReason.MANUAL), Hold(80, HoldReason.MANUAL)),
         (b"70", Hold(70, HoldReason.LOSS), None),
         (b"\xff 70", Hold(70, HoldReason.LOSS), None),

@@ -71,7 +71,7 @@ def test_status_has_replicas_members_controller_and_backup(replica, store, reade
         "backup": {
             "snapshot_age": None,
             "log_lag": 0.5,
-            "offsite": {"age": 9.0, "problem": "it is full", "read_only": False},
+            "offsite": {"age": 9.0, "problem": "it is full", "read_only": False, "awaits_resume": None},
         },
     }
 
