@@ -14,7 +14,7 @@ from backup.count_at_revision import CountAtRevision, NamedTotal
 from etcd import keys
 from member import command
 from member.command import FirstMember
-from member.seeding import migrate_format_1
+from member.seeding import migrate_format_1, read_totals
 from member.standalone_etcd import BadDataError, StandaloneEtcd, revision_of, run, run_standalone
 from service.epochs import FIRST_EPOCH, parse_epoch
 from service.tls import Identity
@@ -42,8 +42,7 @@ def verify(file: Path, scratch: Path, identity: Identity | None) -> CountAtRevis
 def totals_in(snapshot: Path, scratch: Path, identity: Identity | None) -> dict[str, int | None]:
     """Return a snapshot's totals, keyed by counter name. An invalid total is None."""
     with _run_on_copy(snapshot, scratch, identity) as etcd:
-        migrate_format_1(etcd)
-        return dict(_read_totals(etcd))
+        return read_totals(etcd)
 
 
 @contextmanager

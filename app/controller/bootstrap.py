@@ -7,6 +7,7 @@ the seed, begins that epoch from the newest data or from the requested data. The
 from collections.abc import Iterable, Set
 from dataclasses import dataclass, replace
 from functools import cached_property
+from itertools import takewhile
 from typing import NamedTuple
 
 from controller.cluster_id import cluster_id
@@ -64,6 +65,16 @@ class _Situation:
     @property
     def request_kind(self) -> RequestKind:
         return self.request.kind if self.request is not None else RequestKind.CONTINUE
+
+    @property
+    def has_chosen_source(self) -> bool:
+        """Whether a manual request asks for a snapshot or for no data, and not for what the members have."""
+        return self.request_kind in (RequestKind.EMPTY, RequestKind.SNAPSHOT)
+
+    @property
+    def keeps_newest_totals(self) -> bool:
+        """Whether the epoch begins with chosen data, but no total may fall below the deployment's newest one."""
+        return self.has_chosen_source and self.request is not None and not self.request.back
 
     @property
     def is_reset_requested(self) -> bool:
@@ -197,9 +208,9 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
         return Decision(Rule.RESTORE, _other_history_message(situation), record, is_urgent=True)
     if not situation.is_quorum_lost:
         return _start_members(situation)
-    if situation.request_kind not in (RequestKind.EMPTY, RequestKind.SNAPSHOT):
+    if not situation.has_chosen_source or situation.keeps_newest_totals:
         # A member reads the revision of its data only while it waits for an order, so a running member must restart
-        # first.
+        # first. A chosen source may be the remedy for data that can't be read, so it does not wait for these.
         with_unknown_revision = [
             member
             for member, member_facts in members.items()
@@ -207,6 +218,7 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
                 data is not None and data.revision == UNKNOWN_REVISION
                 for data in (member_facts.data, member_facts.aside)
             )
+            and not (situation.has_chosen_source and member_facts.problem)
         ]
         if with_unknown_revision:
             message = "looking for the newest data, from which the next epoch will begin"
@@ -335,6 +347,15 @@ def _choose_source(situation: _Situation, own_data: _EpochSource) -> _EpochSourc
     return _EpochSource() if situation.request_kind is RequestKind.EMPTY else own_data
 
 
+def _newest_sources(situation: _Situation, seed: int, chosen: _EpochSource) -> tuple[str, ...]:
+    """Return the sources whose totals a restore with `--count continue` keeps, for `Begin.newest`."""
+    sources, backup = [_newest_data(situation, seed)], situation.facts.backup
+    if backup is not None and backup.journal_end is not None:
+        sources.append(_EpochSource(backup.journal_end, backup.newest_snapshot))
+    names = (source.name for source in sorted(sources, key=lambda source: source.rank, reverse=True) if source.name)
+    return tuple(takewhile(lambda name: name != chosen.name, names))
+
+
 def _blocking_reason(situation: _Situation, source: _EpochSource) -> str:
     """Return why no epoch may begin with this source yet, or "" if one may."""
     backup = situation.facts.backup
@@ -404,6 +425,7 @@ def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: 
         back=situation.request is not None and situation.request.back,
         merge=situation.is_merge,
         is_first=record.is_first_deployment and not source.name and situation.request is None,
+        newest=_newest_sources(situation, seed, source) if situation.keeps_newest_totals else (),
     )
     new_record = replace(
         record,
@@ -418,6 +440,8 @@ def _begin_epoch(seed: int, source: _EpochSource, situation: _Situation, token: 
     content = (
         f"{source_name}, revision {source.data.revision} of epoch {source.data.epoch}" if source_name else "no data"
     )
+    if order.newest:
+        content += ", keeping the newest totals where those are larger"
     if order.merge:
         content += ", merged with the bucket's totals where those are larger"
     return Decision(Rule.RESTORE, f"epoch {epoch} begins at etcd-{seed} with {content}", new_record, {seed: order})

@@ -125,9 +125,12 @@ class Launcher:
         try:
             return DataVersion(epoch, revision_in(data_dir) if self._reports_revisions else UNKNOWN_REVISION)
         except DataOperationError as error:
-            self.log(f"{data_dir} can't be read: {error}")
-            # Damaged data gets revision 0, so that it counts as the oldest data of its epoch.
-            return DataVersion(epoch, 0 if isinstance(error, BadDataError) else UNKNOWN_REVISION)
+            problem = f"{data_dir} can't be read: {error}"
+            self.log(problem)
+            if isinstance(error, BadDataError):
+                return DataVersion(epoch, 0)  # damaged data count as the oldest data of their epoch
+            self._problem = problem
+            return DataVersion(epoch, UNKNOWN_REVISION)
 
     def _execute(self, order: Order) -> list[str]:
         """Execute an order. Returns etcd's command line if etcd may start now, else an empty list.

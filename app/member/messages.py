@@ -81,6 +81,9 @@ class Begin:
     back: bool = False  # whether to roll the count back to the initial data, even if replicas know larger totals
     merge: bool = False  # whether each counter continues from its total in the bucket, if that is larger
     is_first: bool = False  # whether this is the empty epoch of a first deployment, which alone begins without a hold
+    # The deployment's newest data, as sources, the best first. Each counter continues from its total in the first one
+    # that can be read, if that is larger.
+    newest: tuple[str, ...] = ()
 
 
 OWN_DATA = "here"

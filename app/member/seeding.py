@@ -7,7 +7,7 @@ replicas have merged the values that they remember (see `service/epochs.py`).
 
 import json
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from urllib.request import Request
@@ -35,7 +35,11 @@ _DOWNLOAD_TIMEOUT = 300.0
 # Timeout for the bucket's totals, in seconds. The backup service has to download a snapshot, and to open it in etcd.
 _MERGE_TIMEOUT = 3600.0
 
-# The share of its usual memory that etcd gets in a merge. The bucket's totals need the rest.
+# The speed at which etcd opens a snapshot on a busy CPU. A restore waits no longer for the backup service's own totals,
+# because a hanging snapshot volume may be the reason for the restore.
+_OPENED_BYTES_PER_SECOND = 3_000_000
+
+# The share of its usual memory that etcd gets in a merge. The merged totals need the rest.
 _MEMORY_SHARE_IN_MERGE = 0.75
 
 
@@ -43,21 +47,25 @@ def begin_epoch(member: MemberSettings, data_dir: DataDir, order: Begin) -> None
     """Create and activate the data dir of a new epoch. Raises DataOperationError, web.WebError and OSError."""
     steps = _StepTimer()
     # Beside the new data dir, the volume has space for only one old database, and not for its Raft log.
-    if order.source == ASIDE_DATA:
+    if ASIDE_DATA in (order.source, *order.newest):
         data_dir.discard()
     else:
         data_dir.set_aside()
-    new_dir = data_dir.make_new()
     first_member = FirstMember(
         member.name, url_of(member.name, PEER_PORT, tls=member.identity is not None), order.token
     )
+    newest_totals = _read_newest_totals(order.newest, member, data_dir, first_member)
+    if order.newest:
+        steps.log("reading the newest totals")
+    new_dir = data_dir.make_new()
     with _database_of(order.source, member, data_dir) as database:
         if database is not None:
             steps.log("fetching the database")
             run(command.restore(database, new_dir, first_member, order.bump))
             steps.log("restoring the database")
     print("preparing the restored data in a standalone etcd", flush=True)
-    with run_standalone(new_dir, first_member, member.identity, _MEMORY_SHARE_IN_MERGE if order.merge else 1) as etcd:
+    memory_share = _MEMORY_SHARE_IN_MERGE if order.merge or newest_totals else 1
+    with run_standalone(new_dir, first_member, member.identity, memory_share) as etcd:
         steps.log("starting the standalone etcd")
         last_counted = etcd.revision() - order.bump
         keep_receipts(etcd)
@@ -69,9 +77,12 @@ def begin_epoch(member: MemberSettings, data_dir: DataDir, order: Begin) -> None
             steps.log("replaying the journal")
         write_epoch(etcd, order, last_counted)
         steps.log("writing the epoch")
+        if newest_totals:
+            merge_totals(etcd, newest_totals)
+            newest_totals.clear()  # the bucket's totals need the memory
+            steps.log("merging the newest totals")
         if order.merge:
-            url = f"{member.backup_url}/offsite/totals"
-            merge_totals(etcd, json.loads(web.call(url, _MERGE_TIMEOUT, member.identity))["totals"])
+            merge_totals(etcd, _totals_from_backup(member, "/offsite/totals", _MERGE_TIMEOUT))
             steps.log("merging the bucket's totals")
     steps.log("stopping the standalone etcd")
     data_dir.activate_new(order.epoch)
@@ -112,6 +123,37 @@ def _database_of(source: str, member: MemberSettings, data_dir: DataDir) -> Iter
         file.unlink()
 
 
+def _read_newest_totals(
+    sources: Sequence[str], member: MemberSettings, data_dir: DataDir, first_member: FirstMember
+) -> dict[str, int | None]:
+    """Return the totals of the first source that can be read, or none. Unreadable data may be why a restore runs."""
+    for source in sources:
+        try:
+            if source not in (OWN_DATA, ASIDE_DATA):
+                timeout = _DOWNLOAD_TIMEOUT + member.quota / _OPENED_BYTES_PER_SECOND
+                return _totals_from_backup(member, "/totals/latest", timeout)
+            copy = data_dir.make_new()
+            with _database_of(source, member, data_dir) as database:
+                assert database is not None
+                run(command.restore(database, copy, first_member, 0))
+            with run_standalone(copy, first_member, member.identity, _MEMORY_SHARE_IN_MERGE) as etcd:
+                return read_totals(etcd)
+        except (DataOperationError, web.WebError, OSError) as error:
+            print(f"can't read the newest totals from {source!r}, so they may be lost: {error}", flush=True)
+    return {}
+
+
+def _totals_from_backup(member: MemberSettings, path: str, timeout: float) -> dict[str, int | None]:
+    totals: dict[str, int | None] = json.loads(web.call(member.backup_url + path, timeout, member.identity))["totals"]
+    return totals
+
+
+def read_totals(etcd: StandaloneEtcd) -> dict[str, int | None]:
+    """Return all totals by counter name, after migrating the data if they are in format 1. Invalid totals are None."""
+    migrate_format_1(etcd)
+    return {keys.counter_name(pair.key): keys.parse_total(pair.value) for pair in etcd.scan_prefix(_TOTALS)}
+
+
 def keep_receipts(etcd: StandaloneEtcd) -> None:
     """Detach the receipts from their leases, which would expire while a long journal is replayed.
 
@@ -121,7 +163,7 @@ def keep_receipts(etcd: StandaloneEtcd) -> None:
 
 
 def merge_totals(etcd: StandaloneEtcd, totals: dict[str, int | None]) -> None:
-    """Raise each counter to another deployment's total, if that is larger. Invalid totals stay as they are.
+    """Raise each counter to its total in `totals`, if that is larger. Invalid totals stay as they are.
 
     The totals that are not larger are removed from `totals`. A copy would not fit into the member's memory.
     """

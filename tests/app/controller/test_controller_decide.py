@@ -570,7 +570,27 @@ def test_restore_from_healthy_member_restarts_all():
 def test_uploaded_snapshot_counts_as_oldest_data():
     without_data = {member: waiting(member) for member in range(3)}
     decision = decide_on(without_data, record_with(RequestKind.SNAPSHOT, snapshot="upload"))
-    assert decision.orders == {0: Begin(5, "token", "upload", 0, 10 * REVISION_BUMP)}
+    assert decision.orders == {0: Begin(5, "token", "upload", 0, 10 * REVISION_BUMP, newest=("new",))}
+
+
+@pytest.mark.parametrize(
+    ("snapshot", "revision", "newest"),
+    [
+        ("upload", 96, (ASIDE_DATA, "new")),
+        ("upload", 94, ("new", ASIDE_DATA)),
+        ("new", 96, (ASIDE_DATA,)),
+        ("new", 94, ()),
+    ],
+)
+def test_continuing_keeps_totals_of_the_newest_data(snapshot, revision, newest):
+    members = {0: waiting(0), 1: waiting(1, None, DataVersion(4, 80)), 2: waiting(2, None, DataVersion(4, revision))}
+    assert decide_on(members, record_with(RequestKind.SNAPSHOT, snapshot=snapshot)).orders[2].newest == newest
+
+
+@pytest.mark.parametrize(("problem", "begins"), [("", False), ("data.old can't be read", True)])
+def test_continuing_waits_only_for_readable_data(problem, begins):
+    members = {0: waiting(0), 1: waiting(1), 2: waiting(2, None, DataVersion(4), problem=problem)}
+    assert bool(decide_on(members, record_with(RequestKind.EMPTY), backup=None).orders) == begins
 
 
 def test_restore_from_one_member_or_from_nothing():

@@ -14,7 +14,7 @@ from member.standalone_etcd import DataOperationError
 from service.environment import parse_environment
 from service.web import WebError
 from tests.app.environments import MEMBER
-from tests.app.fake_http_server import Answer
+from tests.app.fake_http_server import Answer, json_answer
 from tests.app.member import etcd_calls
 from tests.app.member.data_dirs import fill_data_dir
 
@@ -30,6 +30,23 @@ def test_journal_is_replayed_unless_count_goes_back(server, tmp_path, monkeypatc
     seeding.begin_epoch(member, DataDir(member.data_dir), Begin(2, "token", "a", 1, 0, back))
     assert etcd.replay_journal.called != back
     assert etcd.write.call_args.kwargs["deleted_prefixes"] == ["w/", "v/"], "earlier batches could still be counted"
+
+
+@pytest.mark.parametrize(
+    ("backup_answer", "written"), [(json_answer({"totals": {"a": 7}}), [("n/a", "7")]), (Answer(status=503), [])]
+)
+def test_unreadable_newest_data_do_not_block_restore(server, tmp_path, monkeypatch, capsys, backup_answer, written):
+    puts = []
+    etcd = Mock(**{"read_prefix.return_value": [], "scan_prefix.return_value": [], "read.return_value": b""})
+    etcd.revision.return_value, etcd.put_all = 1, puts.extend
+    monkeypatch.setattr(seeding, "run_standalone", lambda *_: nullcontext(etcd))
+    server.answers["GET /totals/latest"] = backup_answer
+    member = parse_environment(MemberSettings, MEMBER | {"BACKUP_URL": server.url, "DATA_DIR": str(tmp_path / "data")})
+
+    seeding.begin_epoch(member, DataDir(member.data_dir), Begin(2, "token", "", 0, 0, newest=(OWN_DATA, "a")))
+
+    assert (puts, member.data_dir.exists()) == (written, True)
+    assert "can't read the newest totals from 'here', so they may be lost" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(("free_mebibytes", "is_kept"), [(700, True), (300, False)])
