@@ -264,8 +264,8 @@ def export(deployment: Deployment, file: str, snapshot: str, yes: bool) -> None:
 @click.option(
     "--count",
     type=click.Choice(["back", "continue"], case_sensitive=False),
-    help="back: roll the counters back to the restored totals. continue: keep any higher totals that the replicas "
-    "remember. [default: prompt, or with --yes, stop if a total may go down]",
+    help="back: roll the counters back to the restored totals. continue: keep any higher totals that the "
+    "deployment has. With --yes, every source except latest needs this option. [default: prompt]",
 )
 @_yes
 @_with_deployment(changes=True)

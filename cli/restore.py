@@ -1,6 +1,7 @@
 """`restore`: have the controller begin a new epoch from a snapshot, from an exported file, or with no data."""
 
 import sys
+from contextlib import nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO
@@ -12,6 +13,7 @@ from cli.deployed import cluster_record, holds, losses, replicas, totals
 from cli.deployed.backup import backup_client
 from cli.deployed.totals import Totals
 from cli.deployment import Deployment
+from cli.rollback import Rollback
 from controller.record import ManualRequest, RequestKind
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import is_ready
@@ -24,13 +26,14 @@ LATEST = "latest"
 
 _SOURCES = "specify what to restore: latest, a snapshot's name, --file FILE or --empty"
 
-# Values of `--count`: roll back to the restored totals, or continue from the totals that replicas remember.
+# Values of `--count`: roll back to the restored totals, or continue from the newest ones.
 BACK = "back"
 CONTINUE = "continue"
 _EFFECTS = {
     BACK: "The counters are rolled back to the restored totals, and all later increments are lost.",
-    CONTINUE: "The counters keep any higher totals that the replicas remember.",
+    CONTINUE: "The counters keep any higher totals that the replicas, the members or the backup service have.",
 }
+_BOTH_EFFECTS = "\n".join(f"{name}: {effect}" for name, effect in _EFFECTS.items())
 
 
 @dataclass(frozen=True)
@@ -67,8 +70,11 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
         raise CommandError(
             f"`{cluster_record.command_for(deployment, open_request)}` is still in progress: rerun it to wait for it"
         )
+    rollback = None
     if source_count:
-        request = cluster_record.write_request(kube, namespace, _confirmed_request(deployment, choice, yes))
+        request, rollback = _confirmed_request(deployment, choice, yes)
+        with rollback.on_hold(yes) if rollback else nullcontext():
+            request = cluster_record.write_request(kube, namespace, request)
     elif request is None or request.kind is RequestKind.REPLACE:
         raise CommandError(f"no restore is in progress: {_SOURCES}")
     else:
@@ -86,33 +92,35 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
         raise KeyboardInterrupt(
             f"interrupted, but the restore continues; to wait for it, run `{deployment.command('restore')}`"
         ) from None
+    if rollback:
+        rollback.finish()
     print(f"restored: epoch {cluster_record.read(kube, namespace).epoch}\n{losses.describe_current(deployment)}")
     holds.print_advice(deployment)
     if not has_replicas:
         print("there were no replicas: run `pulumi up`, unless it is still running", file=sys.stderr)
 
 
-def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> ManualRequest:
-    """Return the chosen request, once the user has confirmed it. Raises CommandError if the user declines."""
+def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> tuple[ManualRequest, Rollback | None]:
+    """Return the chosen request, and the rollback if it is one. Raises CommandError if the user declines."""
     if choice.snapshot == LATEST:
         # This must work while the backup service is down, because a member may have the newest data.
         _confirm_latest(deployment, choice, yes)
-        return ManualRequest("", RequestKind.CONTINUE)
+        return ManualRequest("", RequestKind.CONTINUE), None
+    if yes and not choice.count:
+        raise CommandError(f"with --yes, pass --count back or --count continue, too.\n{_BOTH_EFFECTS}")
     snapshot = None if choice.empty else _chosen_snapshot(deployment, choice)
-    risk = other_history.describe_risk(deployment)
-    _warn_about_losses(deployment, risk)
-    is_back = _confirmed_answer(deployment, snapshot, choice, yes, is_backup_unknown=bool(risk)) == BACK
-    if not is_back:
-        _require_remembered_totals(deployment, snapshot, choice)
-        if other_history.exists(deployment):
-            other_history.confirm_merge(deployment, yes)
+    _warn_about_losses(deployment)
+    rollback = _confirm_count(deployment, snapshot, choice, yes)
+    if rollback is None and other_history.exists(deployment):
+        other_history.confirm_merge(deployment, yes)
     if snapshot is None:
-        return ManualRequest("", RequestKind.EMPTY, back=is_back)
-    return ManualRequest("", RequestKind.SNAPSHOT, snapshot["name"], back=is_back)
+        return ManualRequest("", RequestKind.EMPTY, back=rollback is not None), rollback
+    return ManualRequest("", RequestKind.SNAPSHOT, snapshot["name"], back=rollback is not None), rollback
 
 
-def _warn_about_losses(deployment: Deployment, risk: str) -> None:
-    if risk:
+def _warn_about_losses(deployment: Deployment) -> None:
+    _warn_about_missing_members(deployment)
+    if risk := other_history.describe_risk(deployment):
         print(risk, file=sys.stderr)
     print(holds.describe_loss(deployment), file=sys.stderr)
 
@@ -139,7 +147,7 @@ def _chosen_snapshot(deployment: Deployment, choice: Choice) -> Snapshot:
 def _confirm_latest(deployment: Deployment, choice: Choice, yes: bool) -> None:
     if choice.count == BACK:
         raise CommandError("--count back: with latest, the count always continues; name another snapshot")
-    _warn_about_losses(deployment, other_history.describe_risk(deployment))
+    _warn_about_losses(deployment)
     if other_history.exists(deployment):
         other_history.confirm_merge(deployment, yes)
     elif not yes:
@@ -151,57 +159,42 @@ def _confirm_latest(deployment: Deployment, choice: Choice, yes: bool) -> None:
         )
 
 
-def _confirmed_answer(
-    deployment: Deployment, snapshot: Snapshot | None, choice: Choice, yes: bool, *, is_backup_unknown: bool
-) -> str:
-    """Show the counters that are ahead of the restored data, and prompt the user. Return BACK or CONTINUE.
+def _confirm_count(deployment: Deployment, snapshot: Snapshot | None, choice: Choice, yes: bool) -> Rollback | None:
+    """Show the counters that are ahead of the restored data, and prompt the user.
 
-    `snapshot` is None for `--empty`. Raises CommandError if a total may go down, and the user has not chosen.
+    Return the confirmed rollback, or None if the count continues. `snapshot` is None for `--empty`.
     """
     if yes and choice.count == CONTINUE:
-        return CONTINUE
-    restored, current = _totals_in(deployment, snapshot), totals.read(deployment.kube, deployment.namespace)
-    difference = losses.describe_difference(current, restored, deployment.location, choice.source)
-    may_go_down = is_backup_unknown or losses.may_go_down(current, restored)
-    if choice.count != CONTINUE and (other := other_history.read_totals(deployment)):
-        difference += f"\n{losses.describe_dropped(other, restored, choice.source)}"
-        may_go_down |= losses.may_go_down(other, restored)
-    if choice.count:
-        text = f"{difference}\n{_EFFECTS[choice.count]}"
-        if yes:
-            print(text, file=sys.stderr)  # the user needs these totals if the wrong data were restored
-        confirm(text, yes)
-        return choice.count
-    text = "\n".join([difference, *(f"{name}: {effect}" for name, effect in _EFFECTS.items())])
+        return None
+    restored, lines, names_ahead = _totals_in(deployment, snapshot), [], set[str]()
     if not yes:
+        current = totals.read(deployment.kube, deployment.namespace)
+        lines.append(losses.describe_difference(current, restored, deployment.location, choice.source))
+        names_ahead = losses.names_ahead(current, restored)
+    if choice.count != CONTINUE and (other := other_history.read_totals(deployment)):
+        lines.append(losses.describe_dropped(other, restored, choice.source))
+    if count := choice.count:
+        text = "\n".join([*lines, _EFFECTS[count]])
+        if yes:
+            print(text, file=sys.stderr)
+        confirm(text, yes)
+    else:
         hint = "To skip the prompt, pass --count back or --count continue, and --yes"
-        return confirmation.prompt(text, f"Roll back or continue? [{BACK}/{CONTINUE}/N]", [*_EFFECTS], hint)
-    if may_go_down:
-        raise CommandError(f"{text}\nNothing was changed, as totals may go down: pass --count back or --count continue")
-    print(difference, file=sys.stderr)
-    # CONTINUE also keeps what clients count from now on. But it would replay a snapshot's journal, and so repeat the
-    # deletion that the user may want to undo.
-    return BACK if choice.snapshot else CONTINUE
+        question = f"Roll back or continue? [{BACK}/{CONTINUE}/N]"
+        count = confirmation.prompt("\n".join([*lines, _BOTH_EFFECTS]), question, [*_EFFECTS], hint)
+    return Rollback(deployment, restored, choice.source, names_ahead) if count == BACK else None
 
 
-def _require_remembered_totals(deployment: Deployment, snapshot: Snapshot | None, choice: Choice) -> None:
-    """Raise CommandError if etcd has higher totals than the restored data, and no replica would write them back."""
+def _warn_about_missing_members(deployment: Deployment) -> None:
+    """Without a quorum, name the members whose data may be missing when the next epoch begins."""
     kube, namespace = deployment.kube, deployment.namespace
-    # While etcd does not answer, a restore may be the only way to bring it back.
-    if not any(map(is_ready, pods_of(kube, namespace, "etcd"))) or replicas.knows_totals(kube, namespace):
-        return
-    try:
-        stored = totals.read_stored(kube, namespace)
-    except CommandError:
-        return
-    restored = _totals_in(deployment, snapshot)
-    if losses.may_go_down(stored, restored):
-        raise CommandError(
-            f"{losses.describe_difference(stored, restored, deployment.location, choice.source)}\n"
-            "Nothing was changed, because the count continues only from totals that a replica remembers, and no "
-            "replica answers. If the replicas are scaled to 0, run `kubectl scale deployment counter-deployment "
-            f"--replicas=1 {deployment.flags}`, which also lets clients count. Restore again when "
-            f"`{deployment.command('status')}` shows the count. To give up the higher totals, pass --count back"
+    members = {f"etcd-{number}" for number in range(cluster_record.member_count(kube, namespace))}
+    unready = members - {pod["metadata"]["name"] for pod in pods_of(kube, namespace, "etcd") if is_ready(pod)}
+    if 2 * len(unready) >= len(members):
+        print(
+            f"Warning: etcd has no quorum. If the data of {', '.join(sorted(unready))} can't be read, the totals that "
+            "only they have are lost.",
+            file=sys.stderr,
         )
 
 

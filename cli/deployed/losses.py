@@ -86,9 +86,9 @@ def describe_dropped(other: Totals, restored: Totals, source: str) -> str:
     return "\n".join(["The bucket has another history. Rolling back discards these totals:", *format_table(rows)])
 
 
-def may_go_down(current: Totals, restored: Totals) -> bool:
-    """Return whether any total is ahead of the restored data, or can't be compared with them."""
-    return bool(current.problem) or any(_may_be_ahead(current.of(name), restored.of(name)) for name in current.by_name)
+def names_ahead(current: Totals, restored: Totals) -> set[str]:
+    """Return the names of the known counters that are or may be ahead of the restored data."""
+    return {name for name in current.by_name if _may_be_ahead(current.of(name), restored.of(name))}
 
 
 def _may_be_ahead(total: Total, restored: Total) -> bool:

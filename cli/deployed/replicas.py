@@ -48,15 +48,6 @@ def count(kube: Kube, namespace: str) -> int | None:
         return None
 
 
-def knows_totals(kube: Kube, namespace: str) -> bool:
-    """Return whether any replica knows the current totals. A replica answers a read only while it does."""
-    for pod in pods_of(kube, namespace, "counter"):
-        with suppress(CommandError):
-            _read(kube, pod, "/fetch")
-            return True
-    return False
-
-
 def raise_totals(kube: Kube, namespace: str, numbers: Mapping[str, int]) -> dict[str, Any]:
     """Have a replica raise counters, and return its response (see `RaiseTotals`). Raises CommandError."""
     return dict(json.loads(call(kube, namespace, "PUT", "/raise", json.dumps(numbers).encode())))

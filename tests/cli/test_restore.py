@@ -98,7 +98,9 @@ def test_only_a_merge_needs_the_bucket(run, kube, backup, capsys, words, is_refu
     assert "another stack owns" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("words", [["--count=back"], ["--yes"], []], ids=["asked", "not asked", "asked which"])
+@pytest.mark.parametrize(
+    "words", [["--count=back"], ["--count=back", "--yes"], []], ids=["asked", "not asked", "asked which"]
+)
 @pytest.mark.usefixtures("other_history")
 def test_rollback_lists_discarded_bucket_totals(run, kube, capsys, monkeypatch, words):
     monkeypatch.setattr(sys, "stdin", io.StringIO())
@@ -139,52 +141,11 @@ SOURCES = pytest.mark.parametrize("source", ["snapshot-1", f"--file={__file__}",
 
 
 @SOURCES
-@pytest.mark.usefixtures("backup")
-def test_yes_alone_does_not_roll_back(run, kube, capsys, source):
+def test_yes_needs_count_even_if_nothing_is_ahead(run, kube, backup, capsys, source):
+    backup.totals_in, backup.upload = Mock(return_value=kube.totals), Mock()
     assert run("restore", source, "--yes") == 1
-    error = capsys.readouterr().err
-    assert "  credit-notes  351 now, " in error
-    assert "pass --count back or --count continue" in error
-    assert kube.manual_requests == []
-
-
-@pytest.fixture
-def nothing_ahead(kube, backup):
-    backup.totals_in = Mock(return_value={**kube.totals, "deleted": 5})
-
-
-@pytest.mark.parametrize("has_replicas", [True, False])
-@pytest.mark.parametrize(("source", "is_back"), [("snapshot-1", True), (f"--file={__file__}", False)])
-@pytest.mark.usefixtures("nothing_ahead")
-def test_yes_alone_restores_if_nothing_goes_down(run, kube, source, is_back, has_replicas):
-    if not has_replicas:
-        delete_replicas(kube)
-    assert run("restore", source, "--yes") == 0
-    assert [request.back for request in kube.manual_requests] == [is_back]
-
-
-@pytest.mark.parametrize("unknown", ["etcd", "replicas", "snapshot", "bucket", "other history"])
-@pytest.mark.usefixtures("nothing_ahead")
-def test_yes_alone_stops_if_totals_are_unknown(run, kube, backup, capsys, unknown):
-    bucket = {"is_readable": False, "read_only": False, "has_other_history": unknown == "other history", "problem": ""}
-    if unknown == "etcd":
-        kube.totals = "no leader"
-    elif unknown == "replicas":
-        silence_replicas(kube)
-    elif unknown == "snapshot":
-        backup.totals_in.side_effect = SnapshotError("out of memory")
-    else:
-        backup.overview = Mock(return_value=backup.overview("") | {"offsite": bucket})
-        backup.totals_in_bucket = Mock(side_effect=SnapshotError("it is away"))
-    assert run("restore", "snapshot-1", "--yes") == 1
     assert "pass --count back or --count continue" in capsys.readouterr().err
-    assert kube.manual_requests == []
-
-
-@pytest.mark.usefixtures("nothing_ahead", "other_history")
-def test_yes_alone_keeps_the_other_history(run, kube):
-    assert run("restore", "snapshot-1", "--yes") == 1
-    assert kube.manual_requests == []
+    assert (kube.manual_requests, backup.upload.called) == ([], False)
 
 
 def delete_replicas(kube):
@@ -196,15 +157,21 @@ def silence_replicas(kube):
 
 
 @SOURCES
-@pytest.mark.parametrize("lose_replicas", [delete_replicas, silence_replicas])
 @pytest.mark.usefixtures("backup")
-def test_continuing_needs_a_replica_that_remembers(run, kube, capsys, source, lose_replicas):
-    lose_replicas(kube)
-    assert run("restore", source, "--count=continue", "--yes") == 1
+def test_continuing_needs_no_replica(run, kube, source):
+    delete_replicas(kube)
+    assert run("restore", source, "--count=continue", "--yes") == 0
+    assert [request.back for request in kube.manual_requests] == [False]
+
+
+@pytest.mark.parametrize(("ready", "warning"), [([1], "the data of etcd-0, etcd-2 can't be read"), ([1, 2], None)])
+@pytest.mark.usefixtures("backup")
+def test_restore_without_quorum_names_missing_members(run, kube, capsys, ready, warning):
+    for number in ready:
+        kube.add_pod("etcd", local_port=0, number=number)
+    assert run("restore", "--empty", "--count=continue", "--yes") == 0
     error = capsys.readouterr().err
-    assert "  credit-notes  351 now, " in error
-    assert f"`kubectl scale deployment counter-deployment --replicas=1 {FLAGS}`" in error
-    assert kube.manual_requests == []
+    assert warning in error if warning else "Warning" not in error
 
 
 @SOURCES
