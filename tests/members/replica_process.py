@@ -22,7 +22,7 @@ def replica_process(cluster: Cluster, app: Path = APP, token: str = "", **variab
 
     If the environment `variables` include clients, `token` must allow reading the counter without a name.
     """
-    port = unused_port()
+    port = variables.get("PORT") or unused_port()
     environment = {
         **os.environ,
         **COUNTER,

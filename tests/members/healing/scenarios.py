@@ -30,6 +30,7 @@ from tests.members.healing.corruption_scenarios import CORRUPTION_SCENARIOS
 from tests.members.healing.dashboard_scenario import dashboard
 from tests.members.healing.deployment import PROGRAMS, VOLUME_SIZE, Deployment, isolate
 from tests.members.healing.divergence_scenarios import DIVERGENCE_SCENARIOS
+from tests.members.healing.hold_scenarios import HOLD_SCENARIOS
 from tests.members.healing.join_scenarios import join_under_load, joins
 from tests.members.healing.partition_scenario import leader_hangs_after_partition
 from tests.members.healing.space_scenarios import SPACE_SCENARIOS
@@ -502,6 +503,7 @@ SCENARIOS = {
         dashboard,
         *CORRUPTION_SCENARIOS,
         *DIVERGENCE_SCENARIOS,
+        *HOLD_SCENARIOS,
         *SPACE_SCENARIOS,
         *BUCKET_SCENARIOS,
     )

@@ -24,6 +24,7 @@ _ALWAYS = (
     "lost_volumes",
     "joins",
     "lost_deployment",
+    "losses_with_retrying_clients",
     "restored_volumes",
     "leader_hangs_after_partition",
     "changed_total",
