@@ -432,7 +432,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: &AnotherDeploymentCounts >-
-            Another deployment has continued the count of {{ $labels.namespace }}, so clients may get duplicates.
+            Another deployment has continued the count of {{ $labels.namespace }}, so the two have to be merged.
           description: *AnotherDeploymentCounts
           runbook: docs/alerts.md#anotherdeploymentcounts
 
