@@ -1,5 +1,6 @@
 """The runbook's commands as printed, on two clusters that share a bucket. OLD is the cluster of all other tests."""
 
+import itertools
 import os
 import re
 import shlex
@@ -7,7 +8,7 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
@@ -89,12 +90,10 @@ class Operator:
         return self.run(script(*blocks(RUNBOOK, "Resume counting"), CONTEXT=context, **PLACEHOLDERS))
 
     def merge(self, keep, drop):
-        # `status` exits with 1 if KEEP reports another history, as it may in a failback. Only the count epoch matters.
-        check = script(steps(RUNBOOK, "Merge two deployments")[1], KEEP=keep, NAMESPACE=NAMESPACE)
-        assert re.search(r"count epoch \d+", self.run(f"({check}) || true"))
-        with taking_receipts(drop) as client:
-            self.follow("Merge two deployments", 2, 3, KEEP=keep, DROP=drop)
-            client.cluster = keep
+        """Merge two deployments of which NEW counts, while a client sends increments to both."""
+        with taking_receipts(NEW, OLD) as values:
+            wait_for("a receipt", lambda: values)
+            self.follow("Merge two deployments", 1, 2, KEEP=keep, DROP=drop)
             self.resume(keep)
         self.remove(drop)
 
@@ -163,35 +162,26 @@ def increment(cluster, name, key, by=1):
     return wait_for("an increment", lambda: try_increment(cluster, name, key, by))
 
 
-@dataclass
-class Client:
-    """A client's values, and the cluster to which it sends its increments."""
-
-    cluster: str
-    values: list[int] = field(default_factory=list)
-
-
 @contextmanager
-def taking_receipts(cluster):
-    """Have a client increment from before the block until after it. Its values must have no duplicate, and no gap."""
-    client, finished = Client(cluster), threading.Event()
+def taking_receipts(*clusters):
+    """Have a client try the clusters in turn until after the block. Its values must have no duplicate, and no gap."""
+    values, finished, turns = [], threading.Event(), itertools.cycle(clusters)
 
     def take():
         while not finished.wait(0.1):
-            if value := try_increment(client.cluster, "receipts", f"receipt-{len(client.values)}"):
-                client.values.append(value)
+            if value := try_increment(next(turns), "receipts", f"receipt-{len(values)}"):
+                values.append(value)
 
     with ThreadPoolExecutor() as threads:
         task = threads.submit(take)
         try:
-            wait_for("a receipt", lambda: client.values)
-            yield client
-            enough = len(client.values) + 3
-            wait_for("more receipts", lambda: len(client.values) > enough)
+            yield values
+            enough = len(values) + 3
+            wait_for("more receipts", lambda: len(values) > enough)
         finally:
             finished.set()
     task.result()
-    assert client.values == [*range(1, len(client.values) + 1)]
+    assert values == [*range(1, len(values) + 1)]
 
 
 def bucket_of(cluster):
@@ -207,12 +197,16 @@ def count_before_failover():
     wait_until_uploaded(OLD)
 
 
-def count_in_both_clusters():
-    """Count in NEW, and in OLD once it has stopped uploading. Each has a counter that the other one lacks."""
+def count_in_both_clusters(operator):
+    """Count in OLD until NEW is resumed, and then in NEW. Each has a counter that the other one lacks."""
+    wait_for("the copy's check of the bucket", lambda: bucket_of(NEW).get("awaits_resume"))
+    assert (increment(OLD, "orders", "old", by=290), increment(OLD, "refunds", "old", by=3)) == (300, 3)
+    wait_until_uploaded(OLD)
+    prompt = operator.resume(NEW)
+    assert ("increments may have been lost" in prompt, f"takes the bucket s3://{BUCKET} over" in prompt) == (True, True)
     assert (increment(NEW, "orders", "new"), increment(NEW, "invoices", "new", by=20)) == (11, 20)
     wait_until_uploaded(NEW)
-    wait_for("a report", lambda: bucket_of(OLD).get("problem"))
-    assert (increment(OLD, "orders", "old", by=290), increment(OLD, "refunds", "old", by=3)) == (300, 3)
+    assert wait_for("the hold", lambda: counter_in(OLD).get_json("/status")["hold"])["reason"] == "bucket"
 
 
 def assert_merged(cluster):
@@ -227,10 +221,10 @@ def test_new_deployment_gets_count_of_old_one(operator):
     operator.make_up(OLD)
     count_before_failover()
     operator.make_up(NEW)
-    assert "increments may have been lost" in operator.resume(NEW)
-    count_in_both_clusters()
+    count_in_both_clusters(operator)
     advice = f"`ha-counter restore latest --namespace {NAMESPACE} --context {OLD}`"
     assert advice in operator.run(f"! ha-counter status --context {OLD} --namespace {NAMESPACE}")
+    assert "To merge the two" in operator.run(f"! ha-counter resume --yes --context {OLD} --namespace {NAMESPACE}")
 
     operator.merge(keep=NEW, drop=OLD)
 
@@ -243,12 +237,11 @@ def test_history_of_lost_deployment_is_merged(operator):
     operator.make_up(OLD)
     count_before_failover()
     operator.make_up(NEW)
-    operator.resume(NEW)
-    count_in_both_clusters()
+    count_in_both_clusters(operator)
     operator.remove(NEW)
 
     with taking_receipts(OLD):
-        operator.follow("The bucket has another history", 1, 3, CONTEXT=OLD)
+        operator.follow("The bucket has another history", 2, CONTEXT=OLD)
         operator.resume(OLD)
 
     assert [increment(OLD, name, "next") for name in ("orders", "invoices", "refunds")] == [301, 21, 4]
@@ -292,8 +285,7 @@ def test_stack_fails_over_and_back_with_pulumi(operator, volume):
     count_before_failover()
     assert '"The cluster is gone"' in operator.run_own(f"pulumi config set context {NEW} && ! pulumi up")
     assert "Counting is on hold" in operator.forget_and_follow("The cluster is gone", 4)
-    assert "orders" in operator.resume(NEW)
-    count_in_both_clusters()
+    count_in_both_clusters(operator)
 
     operator.remove(OLD)
     with ThreadPoolExecutor() as threads:
@@ -306,6 +298,7 @@ def test_stack_fails_over_and_back_with_pulumi(operator, volume):
             operator.follow("Fail back", 3)
             up.result()
     assert increment(NEW, "tickets", "late") == 1
+    wait_until_uploaded(NEW)  # OLD takes the bucket over only when it is resumed
     operator.merge(keep=OLD, drop=NEW)
 
     assert increment(OLD, "tickets", "next") == 2
