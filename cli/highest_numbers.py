@@ -5,18 +5,19 @@ that could mean two things is an error.
 """
 
 import csv
+import json
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-import charset_normalizer
-
 from etcd import keys
 from ha_counter.errors import CommandError
 
-# Names are ASCII, so all other encodings differ from Latin-1 only in titles and headers. With more candidates, a list
-# whose names contain ~ can pass for Shift JIS, which has another character there.
-_ENCODINGS = ["utf_8", "utf_16", "utf_16_le", "latin_1"]
+_WRONG_ENCODING = "the file is not text in one encoding that can be read: save it as CSV, in UTF-8"
+
+# Matches what a list in another encoding leaves, which could pass for a title: a zero byte, a run of invalid bytes, or
+# the next file's byte order mark in the middle of a line.
+_OTHER_ENCODING = re.compile("\0|\ufffd{3}|[^\r\n\ufeff]\ufeff")
 
 # The comma comes last, because it may be part of a number in lines with another delimiter.
 _DELIMITERS = "\t|;,"
@@ -90,6 +91,7 @@ def parse_number(text: str) -> int:
 def parse_file(content: bytes) -> HighestNumbers:
     """Return the largest number of each name. Raises CommandError, which names the first line that is wrong."""
     rows = _read_rows(_decode(content))
+    _reject_expanded_output(rows)
     has_delimiters = any(row.delimiter != " " and _NUMBER.fullmatch(row.cells[-1]) for row in rows)
     highest, headings, is_at_top = HighestNumbers(), set[str](), True
     entries: list[tuple[str, int]] = []
@@ -105,7 +107,7 @@ def parse_file(content: bytes) -> HighestNumbers:
             try:
                 name, number = _parse_row(row, has_delimiters=has_delimiters)
             except CommandError as error:
-                raise CommandError(f"{line}: {error}") from None
+                raise CommandError(f"{line}: {_WRONG_ENCODING if '\ufffd' in row.text else error}") from None
             if number is None:
                 highest.skipped.append(f"{line}: it has no number")
                 highest.without_number.add(name)
@@ -122,10 +124,11 @@ def parse_file(content: bytes) -> HighestNumbers:
 
 def _decode(content: bytes) -> str:
     """Return a file's text. Raises CommandError."""
-    # A table has so much punctuation that the default threshold for garbled text would reject it.
-    match = charset_normalizer.from_bytes(content, cp_isolation=_ENCODINGS, threshold=1).best()
-    if match is None or "\0" in (text := str(match)):
-        raise CommandError("the file is not text in one encoding: save it as CSV, in UTF-8")
+    # Only the first bytes decide between UTF-8, UTF-16 and UTF-32. Names and numbers are ASCII, so any other encoding
+    # garbles only titles and headers.
+    text = content.decode(json.detect_encoding(content), errors="replace")
+    if _OTHER_ENCODING.search(text):
+        raise CommandError(_WRONG_ENCODING)
     # Concatenated files have several byte order marks. SQLite and psql can draw tables with box characters.
     return text.replace("\ufeff", "").replace("\u2502", "|")
 
@@ -168,6 +171,24 @@ def _without_empty_columns(rows: Sequence[_Row]) -> Sequence[_Row]:
         else row
         for row in rows
     ]
+
+
+def _reject_expanded_output(rows: Sequence[_Row]) -> None:
+    """Raise CommandError if each column has a line of its own, so that `max | 1449` would pass for a counter.
+
+    Without `-[ RECORD 1 ]`, one such record differs from a header and a counter only by the place of the word `max`.
+    """
+    cells = [row.cells for row in rows if not _RULER_OR_ROW_COUNT.fullmatch(row.text)]
+    match cells:
+        case [[_, name], [column, _]] if _HEADER_WORD.match(column) and not _HEADER_WORD.match(name):
+            is_expanded = not _FAILED_NUMBER.search(name) and name.lower() not in _NO_NUMBER
+        case _:
+            is_expanded = any(row.text.startswith("-[ ") for row in rows)
+    if is_expanded:
+        raise CommandError(
+            "the list seems to have a line for each column, but must have one for each counter, such as: orders,449. "
+            "In psql, turn \\x off"
+        )
 
 
 def _is_heading(row: _Row, *, is_at_top: bool, has_delimiters: bool) -> bool:

@@ -74,10 +74,46 @@ def test_list_of_escaped_names_is_read(encoding):
     assert parse_file(text.encode(encoding)).by_name == highest
 
 
-@pytest.mark.parametrize("encodings", [("utf-8", "utf-16"), ("utf-16", "utf-8")])
-def test_lists_in_two_encodings_are_refused(encodings):
-    with pytest.raises(CommandError):
-        parse_file(b"".join(map(LISTS["tabs"].encode, encodings)))
+@pytest.mark.parametrize(
+    ("content", "highest"),
+    [
+        ("Seria;Najwyższy numer\r\nRE;1207\r\n".encode("cp1250"), {"RE": 1207}),
+        (b"R~2f~26~2f~1,45", {"R~2f~26~2f~1": 45}),
+    ],
+)
+def test_short_list_is_read(content, highest):
+    assert parse_file(content).by_name == highest
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        b"orders,1449\n" + "series,max\r\norders,1200\r\n".encode("utf-16"),
+        "series,max\n".encode("utf-16") + b"orders,1449\n" + "series,max\norders,1200\n".encode("utf-16"),
+        "Серия,Максимум\norders,8\n".encode("cp1251"),
+        "表,ソ\norders,8\n".encode("shift_jis"),
+    ],
+)
+def test_refusal_names_the_encoding(content):
+    with pytest.raises(CommandError, match="encoding"):
+        parse_file(content)
+
+
+def test_lists_in_any_encodings_are_read_or_refused():
+    rng, read = random.Random(1), 0
+    encodings = ["utf-8", "utf-8-sig", "utf-16", "utf-32", "cp1250", "cp1251", "cp1252", "cp850", "cp037", "shift_jis"]
+    headers = ["", "series,max\n", "Reihe,Größte\n", "Серия,Максимум\n", "系列,最大\n", "Highest numbers\n"]
+    for _ in range(5000):
+        content, entries = b"", []
+        for encoding in rng.choices(rng.choices(encodings, k=2), k=rng.randint(1, 3)):
+            rows = [(rng.choice(["orders", "a", "R~2f~26"]), rng.randrange(2000)) for _ in range(rng.randint(0, 3))]
+            text = rng.choice(headers) + "".join(f"{name},{number}\n" for name, number in rows)
+            content += text.replace("\n", rng.choice(["\n", "\r\n"])).encode(encoding, errors="replace")
+            entries += rows
+        with suppress(CommandError):
+            assert parse_file(content).by_name == dict(sorted(entries)), content
+            read += 1
+    assert read > 1000
 
 
 def test_skipped_lines_are_reported():
@@ -119,6 +155,10 @@ def test_empty_quotes_mean_the_unnamed_counter(text):
         ("orders,8\n,457", "line 2, .*the name is missing"),
         ('orders,"44', "line 1, .*a quote is not closed"),
         ("orders,8series,max\ncredit,3", "line 1, .*3 columns"),
+        ("-[ RECORD 1 ]--\nseries | orders\nlast   | 1449\n", "a line for each column"),
+        ("series|orders\nmax|1449\n", "a line for each column"),
+        ("*** 1. row ***\nseries: orders\n   max: 1449\n", "line 1, "),
+        ("series = orders\n   max = 1449\n", "line 1, "),
         ("series,max\n", "no line has"),
         ("PK\3\4\24\0\0\0", "save it as CSV"),
     ],
