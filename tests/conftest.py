@@ -13,6 +13,8 @@ from tests.app.fake_http_server import FakeHttpServer
 
 def pytest_configure():
     raise_open_file_limit()  # some tests open hundreds of connections
+    for name in [name for name in os.environ if name.startswith("ETCD")]:
+        del os.environ[name]  # the tests' etcd and etcdctl would take it for a flag
 
 
 @pytest.fixture

@@ -5,6 +5,7 @@ same count.
 """
 
 import asyncio
+import os
 import platform
 import signal
 import socket
@@ -52,6 +53,9 @@ def run(port_text: str, folder: Path) -> None:
     port = int(port_text) if port_text.strip().isdecimal() else 0
     if not 1 <= port <= 65535:
         raise CommandError(f"the port is {port_text!r}: it must be a number from 1 to 65535")
+    # etcd takes each ETCD_* variable for a flag, and refuses to start if that flag is given, too.
+    for name in [name for name in os.environ if name.startswith("ETCD_")]:
+        del os.environ[name]
     first = first_port(folder, port)
     with ports_reserved(folder, first), _listen(port) as listener:
         require_disk_space(folder)

@@ -1,9 +1,9 @@
 # Validation of the Makefile's command line, and filtering of its environment.
 
-# Drop etcd, pip, Python and uv variables that the shell may have set for other projects, except those needed to reach
-# the package index.
+# Drop pip, Python and uv variables that the shell may have set for other projects, except those needed to reach the
+# package index.
 INDEX_VARIABLES := %_INDEX %_INDEX_URL UV_INDEX_% %_FIND_LINKS %_HOST %_PROXY %_CERT %_CERTS %_TLS PIP_USE_% %_KEYRING_PROVIDER %_CONFIG_FILE %_CACHE_DIR %_TIMEOUT %_RETRIES
-unexport $(filter-out $(INDEX_VARIABLES) PYTHONUNBUFFERED,$(filter ETCD% PIP_% PYTHON% UV_%,$(.VARIABLES)))
+unexport $(filter-out $(INDEX_VARIABLES) PYTHONUNBUFFERED,$(filter PIP_% PYTHON% UV_%,$(.VARIABLES)))
 
 # Make exports each NAME=value argument to the recipes' shells, where "$NAME" is a single word whatever it contains. The
 # override below stops make from first expanding a `$` in the value.

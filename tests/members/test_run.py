@@ -29,7 +29,8 @@ def test_run_survives_kills_and_next_run_continues(tmp_path, programs):
         count = run.get("/fetch")["value"]
         assert examine(answers, 0, count).problems == []
 
-    with running(tmp_path, programs, unused_port()) as run:
+    of_other_project = {"ETCD_DATA_DIR": "x", "ETCD_NAME": "x", "ETCD_VERSION": "3.5.0"}
+    with running(tmp_path, programs, unused_port(), **of_other_project) as run:
         assert run.get("/increment")["value"] == count + 1
 
 
