@@ -17,6 +17,15 @@ from member.standalone_etcd import BadDataError, DataOperationError, revision_of
 HASH_BYTES = 32
 PAGE_BYTES = 512
 
+# The first bytes of compressed files, by the program that unpacks them.
+_COMPRESSED = {
+    "gunzip": b"\x1f\x8b",
+    "bunzip2": b"BZh",
+    "unxz": b"\xfd7zXZ",
+    "unzstd": b"\x28\xb5\x2f\xfd",
+    "unzip": b"PK",
+}
+
 # Call timeout, in seconds. It is short because a terminating leader may be waiting for the snapshot
 # (`member/pre_stop.py`).
 _TIMEOUT = 1.0
@@ -66,4 +75,9 @@ def write_verified(parts: Iterable[bytes], target: Path) -> None:
             last_bytes = unhashed[-HASH_BYTES:]
         size = file.tell()
     if size % PAGE_BYTES != HASH_BYTES or last_bytes != digest.digest():
+        with target.open("rb") as file:
+            first_bytes = file.read(PAGE_BYTES)
+        for program, signature in _COMPRESSED.items():
+            if first_bytes.startswith(signature):
+                raise BadDataError(f"it is compressed: unpack it with {program} first")
         raise BadDataError(f"it is not a snapshot of etcd, or is damaged: its {size} bytes don't end with their hash")

@@ -1,6 +1,10 @@
 """Snapshots that the backup service rejects. The tests in `tests/members` take real snapshots."""
 
+import bz2
+import gzip
 import hashlib
+import lzma
+from compression import zstd
 from types import SimpleNamespace
 from unittest.mock import MagicMock
 
@@ -8,6 +12,7 @@ import pytest
 
 from backup import member_snapshot
 from backup.problems import SnapshotError
+from member.standalone_etcd import BadDataError
 
 VALID = bytes(512) + hashlib.sha256(bytes(512)).digest()
 
@@ -31,3 +36,9 @@ def test_corrupt_or_stale_snapshot_is_rejected(tmp_path, monkeypatch, leader, co
     monkeypatch.setattr(member_snapshot, "revision_of", lambda _: 8)
     with pytest.raises(SnapshotError, match=reason):
         member_snapshot.download([MagicMock()], tmp_path / "taken")
+
+
+@pytest.mark.parametrize(("module", "program"), [(gzip, "gunzip"), (bz2, "bunzip2"), (lzma, "unxz"), (zstd, "unzstd")])
+def test_compressed_export_is_called_compressed(tmp_path, module, program):
+    with pytest.raises(BadDataError, match=f"it is compressed: unpack it with {program} first"):
+        member_snapshot.write_verified([module.compress(VALID)], tmp_path / "uploaded")
