@@ -3,8 +3,11 @@
 import pulumi
 import pytest
 
+from cli.deployed import rollouts
 from ha_counter.checks import watcher
+from ha_counter.errors import CommandError
 from ha_counter.kube.objects import PART_OF, named
+from ha_counter.names import Workload
 from tests.infra import program_run
 from tests.infra.configs import dev_config
 from tests.tools.in_memory_kube import InMemoryKube
@@ -85,6 +88,85 @@ def test_pod_without_image_or_volume_is_named(cluster, warnings_of_up, reason, m
     cluster.add_event(reason, message)
 
     assert warnings_of_up().count(f"etcd is not ready yet. etcd-0: {message}") == 1
+
+
+FAILED_MOUNT = """MountVolume.SetUp failed for volume "etcd-snapshots-10-96-0-9" : mount failed: exit status 32
+Mounting command: mount
+Mounting arguments: -t nfs -o nfsvers=4.1,retrans=2,soft,timeo=25 10.96.0.9:/snapshots /var/lib/kubelet/pods/1
+Output: mount.nfs: """
+
+
+def fail_mount(
+    cluster, error="Connection timed out", *, is_colocated=True, server_node="a", ready="True", since="00:00"
+):
+    """Add the NFS server, and a pod whose mount has failed at 02:10."""
+    cluster.add("Pod", "etcd-0", spec={"nodeName": "a", "affinity": {"podAffinity": {}} if is_colocated else {}})
+    event = {"type": "Warning", "reason": "FailedMount", "involvedObject": {"uid": "etcd-0"}}
+    cluster.add("Event", "mount", **event, message=FAILED_MOUNT + error, lastTimestamp="2000-01-01T00:02:10Z")
+    condition = {"type": "Ready", "status": ready, "lastTransitionTime": f"2000-01-01T00:{since}Z"}
+    server = named("Pod", f"{NAMESPACE}-nfs", "nfs-0")
+    server["metadata"] |= {"labels": Workload.NFS.own_pods, "ownerReferences": [{"kind": "StatefulSet"}]}
+    cluster.put(server | {"spec": {"nodeName": server_node}, "status": {"conditions": [condition]}})
+
+
+@pytest.mark.parametrize(
+    "error",
+    ["Connection timed out", "Connection timed out for 10.96.0.9:/snapshots on /var/lib", "Operation timed out"],
+)
+def test_blocked_mount_names_cause_and_remedies(cluster, warnings_of_up, error):
+    fail_mount(cluster, error)
+
+    [of_status] = rollouts.problems(cluster, NAMESPACE)
+    [of_up] = [warning for warning in warnings_of_up() if error in warning]
+    for message in (of_status, of_up):
+        assert "Antrea and OVN-Kubernetes" in message
+        assert "Set `snapshotVolume` to `claim`, or set `nodeNetworks`" in message
+
+
+@pytest.mark.parametrize(
+    "difference",
+    [
+        {"error": "Connection refused"},
+        {"error": "access denied by server while mounting 10.96.0.9:/snapshots"},
+        {"is_colocated": False},
+        {"ready": "False"},
+        {"since": "02:05"},
+        {"since": "02:30"},
+        {"server_node": "b"},
+    ],
+    ids=str,
+)
+def test_other_failed_mounts_blame_no_plugin(cluster, difference):
+    fail_mount(cluster, **difference)
+
+    [problem] = rollouts.problems(cluster, NAMESPACE)
+    assert problem.endswith(difference.get("error", "Connection timed out"))
+
+
+def test_timeout_is_reported_without_access_to_server(cluster, monkeypatch):
+    fail_mount(cluster)
+    list_objects = cluster.list
+
+    def list_own_namespace(api_version, kind, namespace, selector=""):
+        if namespace != NAMESPACE:
+            raise CommandError("forbidden")
+        return list_objects(api_version, kind, namespace, selector)
+
+    monkeypatch.setattr(cluster, "list", list_own_namespace)
+
+    [problem] = rollouts.problems(cluster, NAMESPACE)
+    assert problem.endswith("Connection timed out")
+
+
+def test_blocked_mount_is_reported_after_vague_warning(cluster):
+    poller = watcher._Watcher("", "", NAMESPACE)
+    cluster.add_event("FailedMount", "Unable to attach or mount volumes: timed out waiting for the condition")
+    assert len(poller.new_warnings(should_query_controller=False)) == 1
+
+    fail_mount(cluster)
+
+    [warning] = poller.new_warnings(should_query_controller=False)
+    assert "Antrea" in warning
 
 
 def test_crashed_pod_is_named(cluster, warnings_of_up):

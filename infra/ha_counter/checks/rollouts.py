@@ -5,10 +5,12 @@ Functions that query the cluster raise CommandError.
 
 import re
 from collections.abc import Iterator
-from datetime import UTC, datetime
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
 
+from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Cluster, Object, describe, is_ready
-from ha_counter.kube.objects import list_pods
+from ha_counter.kube.objects import list_pods, selector_of
 from ha_counter.names import Workload
 
 KINDS = ("Deployment", "StatefulSet")
@@ -23,6 +25,21 @@ _VAGUE_WARNING = re.compile(r"Error: \w+$|Unable to attach or mount volumes")
 # server starts.
 _NO_NFS_CLIENT = re.compile(r"-t nfs.*(bad option|unknown filesystem type|No such device|not supported)", re.DOTALL)
 _NFS_ADVICE = "where nodes can't mount NFS, set `snapshotVolume` to `claim` or `none`"
+
+# The mount error of a node whose packets are dropped, in the words of glibc and of musl.
+_MOUNT_TIMEOUT = re.compile(r"-t nfs.*(Connection|Operation) timed out", re.DOTALL)
+
+# mount.nfs retries for this long before it reports a timeout (`retry` in nfs(5)).
+_MOUNT_RETRY_TIME = timedelta(minutes=2)
+
+# Antrea recognizes a node's own packets before kube-proxy translates the Service's address (its
+# pkg/agent/route/route_linux.go). OVN-Kubernetes admits only the node's management port (`addAllowACLFromNode`), but
+# gives these packets its gateway router's address (`lb_force_snat_ip`).
+BLOCKED_MOUNT_ADVICE = (
+    "the NFS server is ready, so its NetworkPolicy probably blocks the mount. Some network plugins, such as Antrea and "
+    "OVN-Kubernetes, don't let a node reach its own pods through a Service. Set `snapshotVolume` to `claim`, or set "
+    "`nodeNetworks`. See docs/operations.md#clusters"
+)
 
 # The scheduler's reasons for the two pods that must share a node (`resources/colocation.py`), and the remedies.
 _COLOCATION_ADVICE = {
@@ -105,7 +122,7 @@ def reasons(cluster: Cluster, live: Object) -> Iterator[str]:
             message = event["message"]
             if "exceeded quota" in message and _has_stopping_pod(cluster, live):
                 continue  # that pod is about to free its share of the quota
-            advice = _advice(message, item)
+            advice = _advice(cluster, event, item)
             yield f"{item['metadata']['name']}: {' '.join(message.split())}{f' ({advice})' if advice else ''}"
     for pod in pods:
         yield from _last_failures(pod)
@@ -113,15 +130,32 @@ def reasons(cluster: Cluster, live: Object) -> Iterator[str]:
         yield f"{name}: Kubernetes does not update it; run `kubectl delete pod {name} --namespace {namespace}`"
 
 
-def _advice(message: str, subject: Object) -> str:
-    """Return the remedy for the problem in an event's message, or "" if none is known."""
+def _advice(cluster: Cluster, event: Object, subject: Object) -> str:
+    """Return the remedy for the problem that an event reports, or "" if none is known."""
+    message = event["message"]
     if _NO_NFS_CLIENT.search(message):
         return _NFS_ADVICE
-    if "podAffinity" in subject["spec"].get("affinity", {}):
+    if "podAffinity" in subject["spec"].get("affinity", {}):  # our pods have one only without `nodeNetworks`
+        if _MOUNT_TIMEOUT.search(message) and _was_nfs_server_ready(cluster, event, subject):
+            return BLOCKED_MOUNT_ADVICE
         for workload, (reason, advice) in _COLOCATION_ADVICE.items():
             if workload.selector.items() <= subject["metadata"]["labels"].items() and reason.search(message):
                 return advice
     return ""
+
+
+def _was_nfs_server_ready(cluster: Cluster, timeout: Object, pod: Object) -> bool:
+    """Return whether the NFS server is known to have been ready on a pod's node throughout a mount that timed out."""
+    mount_start = datetime.fromisoformat(timeout["lastTimestamp"]) - _MOUNT_RETRY_TIME
+    with suppress(CommandError):  # the user may lack permission to list pods in the server's namespace
+        return any(
+            datetime.fromisoformat(condition["lastTransitionTime"]) <= mount_start
+            for server in list_pods(cluster, f"{pod['metadata']['namespace']}-nfs", selector_of(Workload.NFS))
+            if is_ready(server) and server["spec"]["nodeName"] == pod["spec"]["nodeName"]
+            for condition in server["status"]["conditions"]
+            if condition["type"] == "Ready"
+        )
+    return False
 
 
 def _has_stopping_pod(cluster: Cluster, live: Object) -> bool:

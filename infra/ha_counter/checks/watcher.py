@@ -179,14 +179,15 @@ class _Watcher:
         """Yield a subject and a message for each reason why a pod is not ready.
 
         The subject identifies the problem across polls. It is the reason's first word, the object's name, because the
-        details change.
+        details change. A blocked mount is a subject of its own, because vaguer warnings about the pod may precede it.
         """
         for namespace in (self._namespace, f"{self._namespace}-nfs"):
             with suppress(CommandError):  # the user may lack permission to list pods in this namespace
                 for workload in rollouts.unfinished(self._cluster, namespace, PART_OF_SELECTOR):
                     for reason in rollouts.reasons(self._cluster, workload):
                         if not _FAILED_PROBE.match(reason):
-                            yield reason.split()[0], f"{workload['metadata']['name']} is not ready yet. {reason}"
+                            subject = "blocked mount" if rollouts.BLOCKED_MOUNT_ADVICE in reason else reason.split()[0]
+                            yield subject, f"{workload['metadata']['name']} is not ready yet. {reason}"
 
     def _urgent_message(self) -> Iterator[tuple[str, str]]:
         """Yield a subject and a warning if the controller's message is urgent. The subject is the whole message."""
