@@ -4,11 +4,13 @@ from typing import Any
 from weakref import WeakSet
 
 import pulumi
+from pulumi.runtime.mocks import MockMonitor
+from pulumi.runtime.settings import get_monitor
 
 from ha_counter.checks.inspection import warn_about_placement
 from ha_counter.checks.watcher import watch
 from ha_counter.config.args import HaCounterArgs
-from ha_counter.config.outputs import resolved
+from ha_counter.config.outputs import resolved, with_setting
 from ha_counter.config.parsing import add_defaults
 from ha_counter.config.settings import Settings
 from ha_counter.resources.backup import Backup, make_claim
@@ -71,6 +73,12 @@ def deploy(settings: Settings, parent: pulumi.Resource | None = None) -> dict[st
     }
 
 
+def _is_unit_test() -> bool:
+    """Return whether the program runs with a test's mocks. The built-in engine has a MockMonitor, too, but no mocks."""
+    monitor = get_monitor()
+    return isinstance(monitor, MockMonitor) and monitor.mocks is not None
+
+
 _stacks_with_counter: WeakSet[pulumi.Resource] = WeakSet()
 
 
@@ -87,7 +95,11 @@ class HaCounter(pulumi.ComponentResource):
     def __init__(self, name: str, args: HaCounterArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("ha-counter:index:HaCounter", name, None, opts)
         self._check_use(args)
-        outputs = deploy(add_defaults(args), parent=self)
+        settings = add_defaults(args)
+        if _is_unit_test():
+            # Mocks don't intercept the checks' queries. With an empty kubeconfig, the checks find no cluster to query.
+            settings = with_setting(settings, "kubeconfig", "{}")
+        outputs = deploy(settings, parent=self)
         self.node_port, self.url, self.namespace = outputs["nodeport"], outputs["url"], outputs["namespace"]
         self.register_outputs({"node_port": self.node_port, "url": self.url, "namespace": self.namespace})
 
@@ -95,7 +107,8 @@ class HaCounter(pulumi.ComponentResource):
         """Raise pulumi.RunError if the stack already has a HaCounter, or if a Kubernetes provider was passed without
         `kubeconfig` or `context`, and so would be ignored.
         """
-        if stack := pulumi.runtime.get_root_resource():
+        # All unit tests of a process share one stack (https://github.com/pulumi/pulumi/issues/24338).
+        if not _is_unit_test() and (stack := pulumi.runtime.get_root_resource()):
             if stack in _stacks_with_counter:
                 raise pulumi.RunError(
                     "A stack can have only one HaCounter. One deployment serves many counters: each name in "

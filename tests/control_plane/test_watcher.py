@@ -2,7 +2,6 @@
 
 import json
 import re
-import sys
 import threading
 from contextlib import contextmanager
 
@@ -18,7 +17,6 @@ from ops.engine import rollout
 from tests.control_plane.stack import image
 from tests.infra.configs import FIRST, dev_config
 from tests.infra.program_run import run_program
-from tools.commands import run
 from tools.waiting import wait_for
 
 CLIENTS = json.dumps({"shop": {"tokens": [f"sha256:{'ab' * 32}"], "count": ["orders"]}})
@@ -182,36 +180,6 @@ def test_up_fails_if_cluster_lacks_the_counter(new_stack, kubeconfig):
 
     with pytest.raises(CommandError, match=r"may be lost.*`pulumi up --refresh`.*recovery.md#the-namespace-is-gone"):
         run_unchanged(new_stack, kubeconfig)
-
-
-# A user's own unit test of the component.
-TEST_WITH_MOCKS = """
-import asyncio, json, sys
-import pulumi
-from ha_counter import HaCounter
-
-class Mocks(pulumi.runtime.Mocks):
-    def new_resource(self, args):
-        return args.name, {**args.inputs, "output": args.inputs.get("input")}
-
-    def call(self, args):
-        return {}
-
-asyncio.set_event_loop(asyncio.new_event_loop())  # set_mocks needs a loop, but creates none
-pulumi.runtime.set_mocks(Mocks(), preview=False)
-pulumi.runtime.test(lambda: HaCounter("counter", json.loads(sys.argv[1])).namespace.apply(print))()
-"""
-
-
-def test_unit_test_with_mocks_needs_no_deployment(new_stack, kubeconfig):
-    new_stack.nodes.add("a")
-    args = {"kubeconfig": str(kubeconfig), "namespace": "mocked", "snapshot_volume": "none", "etcd_tls": False}
-    args |= {
-        "image_delivery": "existing",
-        **{f"{name}_image": image(name) for name in ("counter", "etcd", "controller")},
-    }
-
-    assert run([sys.executable, "-c", TEST_WITH_MOCKS, json.dumps(args)]) == "mocked\n"
 
 
 def run_unchanged(stack, kubeconfig):

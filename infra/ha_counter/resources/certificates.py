@@ -81,15 +81,15 @@ class Certificates(pulumi.ComponentResource):
         # The resource name includes the signing CA, so a new CA also gives the workload a new private key.
         key = self._key(f"{workload}-{signer}")
         content = {
-            "tls.crt": self._certificate(workload, key, authorities[0]).cert_pem,
-            "tls.key": key.private_key_pem_pkcs8,
-            "ca.crt": pulumi.Output.concat(*(authority.certificate.cert_pem for authority in authorities)),
+            "tls.crt": [self._certificate(workload, key, authorities[0]).cert_pem],
+            "tls.key": [key.private_key_pem_pkcs8],
+            "ca.crt": [authority.certificate.cert_pem for authority in authorities],
         }
         secret = core.Secret(
             f"{workload}-tls",
             metadata=ObjectMetaArgs(namespace=namespace, labels=labels(workload, "certificate")),
             type="kubernetes.io/tls",
-            data={file: _secret_data(text) for file, text in content.items()},
+            data={file: _secret_data(pems) for file, pems in content.items()},
             opts=pulumi.ResourceOptions(parent=self),
         )
         return secret.metadata.name
@@ -130,6 +130,7 @@ def check_authority_change(change: pulumi.ResourceHookArgs) -> None:
         )
 
 
-def _secret_data(text: pulumi.Output[str]) -> pulumi.Output[str]:
-    """Return the text in base64, as Secrets require it."""
+def _secret_data(pems: Sequence[pulumi.Output[str]]) -> pulumi.Output[str]:
+    """Return the concatenated PEM blocks in base64, as Secrets require it. A unit test's mocks may return no block."""
+    text = pulumi.Output.all(*pems).apply(lambda blocks: "".join(filter(None, blocks)))
     return pulumi.Output.secret(text.apply(lambda pem: base64.b64encode(pem.encode()).decode()))

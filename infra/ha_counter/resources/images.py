@@ -89,6 +89,7 @@ class Images(pulumi.ComponentResource):
         # An image that was not pushed has no digest, so `repo_digest` is Docker's image ID. Nodes can't look up images
         # by that ID, so the ID is turned into a tag. A node that already has the tag doesn't try to pull it.
         image_id = self._build(image, name, skip_push=True).repo_digest
+        image_id = image_id.apply(lambda digest: digest or "")  # a unit test's mocks may return none
         return docker.Tag(
             image,
             source_image=image_id,
