@@ -38,7 +38,7 @@ def blocking_reason(deployment: Deployment, member: int) -> str:
             "all members must be ready, but one is starting, stopping or waiting for an update. If that lasts, "
             f"`{deployment.command('status')}` says why"
         )
-    if claim := kube.get(_claim_of(deployment, member)):
+    if claim := kube.get(claim_of(deployment, member)):
         growth = quotas.storage_to_grow([claim], volumes.Volumes([claim], members).wanted_size)
         if problem := next(quotas.problems(kube, namespace, growth), ""):
             return f"its new volume would be refused: {problem}. Raise the quota, or lower etcdStorage"
@@ -62,7 +62,7 @@ def replace_volume(deployment: Deployment, member: int) -> None:
     old_uid = (kube.get(pod) or pod)["metadata"].get("uid")
     # Delete the claim first, or the replacement pod would reuse it. Kubernetes keeps the claim until the old pod has
     # stopped, and the old pod stops only when the controller agrees.
-    kube.delete(_claim_of(deployment, member))
+    kube.delete(claim_of(deployment, member))
     kube.delete(pod)
 
     def is_new_pod_scheduled() -> bool:
@@ -93,5 +93,5 @@ def pod_of(deployment: Deployment, member: int) -> Object:
     return named("Pod", deployment.namespace, f"etcd-{member}")
 
 
-def _claim_of(deployment: Deployment, member: int) -> Object:
+def claim_of(deployment: Deployment, member: int) -> Object:
     return named("PersistentVolumeClaim", deployment.namespace, f"data-etcd-{member}")

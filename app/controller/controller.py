@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 
+from controller import member_states
 from controller.decide import decide
 from controller.decision import Decision, Rule
 from controller.facts import Facts
@@ -42,7 +43,8 @@ class Controller:
 
     Attributes:
         status: The last decision: `row` (its rule), `says` (its message), `urgent` (whether the message needs an
-            operator's attention) and `lacks_only_space`.
+            operator's attention) and `lacks_only_space`. While the controller can decide, it also has `survivors` and
+            `unreachable` (see `member_states`).
     """
 
     def __init__(
@@ -92,7 +94,12 @@ class Controller:
             if not self._kubernetes.write_record(decision.record, config_map, writer):
                 return  # another controller or a person has written the record meanwhile
         self._set_status(
-            decision.rule, decision.message, is_urgent=decision.is_urgent, lacks_only_space=decision.lacks_only_space
+            decision.rule,
+            decision.message,
+            is_urgent=decision.is_urgent,
+            lacks_only_space=decision.lacks_only_space,
+            survivors=member_states.survivors(record, facts),
+            unreachable=member_states.unreachable(record, facts),
         )
         self._metrics.update(decision, facts)
         orders = decision.orders
@@ -123,8 +130,16 @@ class Controller:
                     "Kubernetes action %s failed and will be retried: %s", action, error
                 )  # the next pass retries the action
 
-    def _set_status(self, row: str, message: str, *, is_urgent: bool, lacks_only_space: bool = False) -> None:
+    def _set_status(
+        self, row: str, message: str, *, is_urgent: bool, lacks_only_space: bool = False, **members: list[int]
+    ) -> None:
         message = add_flags(message, {"--namespace": self._kubernetes.namespace})
         if message != self.status["says"]:
             _log.log(logging.WARNING if is_urgent else logging.INFO, "%s", message)
-        self.status |= {"row": row, "says": message, "urgent": is_urgent, "lacks_only_space": lacks_only_space}
+        self.status = {
+            "row": row,
+            "says": message,
+            "urgent": is_urgent,
+            "lacks_only_space": lacks_only_space,
+            **members,
+        }

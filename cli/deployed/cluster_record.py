@@ -26,6 +26,10 @@ POLL_INTERVAL = 0.3
 _FIELD_MANAGER = "ha-counter-request"
 
 
+class CanceledError(CommandError):
+    """The record no longer has the manual request that a command waits for."""
+
+
 def read(kube: Kube, namespace: str) -> Record:
     """Return the record. Raises CommandError if there is none, or if it can't be read."""
     config_map = record_object(namespace)
@@ -80,16 +84,18 @@ def controller_status(deployment: Deployment) -> dict[str, Any]:
     return {**status, "says": deployment.complete_commands(status["says"])}
 
 
-def _is_healthy(kube: Kube, namespace: str, request: ManualRequest | None) -> bool:
-    """Return whether the request is done, and exactly the configured members are ready voting members.
-
-    Raises CommandError if the request was withdrawn or replaced.
-    """
+def is_done(kube: Kube, namespace: str, request: ManualRequest) -> bool:
+    """Return whether the request is done. Raises CanceledError if it was withdrawn or replaced."""
     record = read(kube, namespace)
-    if request is not None and record.request != request:
-        raise CommandError("the request was canceled: it was withdrawn, or replaced by another command")
+    if record.request != request:
+        raise CanceledError("the request was canceled: it was withdrawn, or replaced by another command")
+    return record.open_request is None
+
+
+def all_members_vote(kube: Kube, namespace: str) -> bool:
+    """Return whether exactly the configured members are ready voting members."""
     size = member_count(kube, namespace)
-    if (request is not None and record.open_request is not None) or record.voters != frozenset(range(size)):
+    if read(kube, namespace).voters != frozenset(range(size)):
         return False
     live = kube.get(stateful_set(namespace)) or {"spec": {}, "status": {}}
     return [live["spec"].get("replicas"), live["status"].get("readyReplicas")] == [size, size]
@@ -98,14 +104,28 @@ def _is_healthy(kube: Kube, namespace: str, request: ManualRequest | None) -> bo
 def wait_until_healthy(
     deployment: Deployment, request: ManualRequest | None = None, condition: Callable[[], bool] = lambda: True
 ) -> None:
-    """Wait until the members are healthy, and `condition` returns True. Show the controller's status meanwhile.
+    """Wait until the members are healthy, and `condition` returns True.
 
-    Raises CommandError if the request is withdrawn or replaced, or after a timeout that grows with the capacity.
+    Raises CommandError if the request is withdrawn or replaced, or after a timeout.
+    """
+    kube, namespace = deployment.kube, deployment.namespace
+
+    def is_healthy() -> bool:
+        is_request_done = request is None or is_done(kube, namespace, request)
+        return is_request_done and all_members_vote(kube, namespace) and condition()
+
+    wait_for_controller(deployment, "all members vote", is_healthy)
+
+
+def wait_for_controller(deployment: Deployment, title: str, condition: Callable[[], bool]) -> None:
+    """Wait until `condition` returns True, and show the controller's status meanwhile.
+
+    Raises CommandError after a timeout that grows with the capacity.
     """
     timeout = TIMEOUT + restore_seconds(deployment.kube.get(stateful_set(deployment.namespace)))
-    title, deadline = "all members vote", time.monotonic() + timeout
+    deadline = time.monotonic() + timeout
     with Steps([title]).shown() as steps, steps.step(title) as report:
-        while not (_is_healthy(deployment.kube, deployment.namespace, request) and condition()):
+        while not condition():
             try:
                 status = str(controller_status(deployment)["says"])
             except CommandError as error:

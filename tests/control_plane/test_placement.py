@@ -147,6 +147,24 @@ def test_operator_role_replaces_healthy_member(stack, members, kubeconfig, tmp_p
     assert members.quorums_lost == []
 
 
+@pytest.mark.usefixtures("move")
+def test_replacement_spares_survivor_and_names_next_member(stack, members, monkeypatch, capsys):
+    monkeypatch.setattr("controller.observation.MEMBER_TIMEOUT", 0)
+    deployment, disks = stack.target().deployment, dict(stack.kubelets.disks.newest)
+    lost = {pod.uid for pod in stack.pods("etcd") if pod.name != "etcd-0"}
+    members.is_working = lambda pod: pod.uid not in lost
+    wait_for("no ready member", lambda: not any(pod.is_ready for pod in stack.pods("etcd")))
+    members.let_controller_decide()
+
+    with pytest.raises(CommandError, match=r"etcd-0 was not replaced: .* no quorum without etcd-1, etcd-2"):
+        replace_member.replace(deployment, 0, yes=True)
+    replace_member.replace(deployment, 1, yes=True)
+
+    assert "run `ha-counter replace-member 2 " in capsys.readouterr().err
+    wait_for("a new volume", lambda: stack.kubelets.disks.newest["data-etcd-1"] != disks["data-etcd-1"])
+    assert stack.kubelets.disks.newest["data-etcd-0"] == disks["data-etcd-0"]
+
+
 def test_move_without_a_free_zone_is_refused(stack, move):
     stack.up(spread="zones")
     stack.kubectl("cordon", node_of(stack, 2))

@@ -204,6 +204,19 @@ def test_controller_idles_only_while_all_is_well(cluster):
     assert count_idle_waits(3) == 1
 
 
+def test_status_names_members_only_while_controller_decides(cluster):
+    cluster.record, cluster.cluster_ids, cluster.quorum = Record(1, 7, frozenset(UIDS)), {0: 7}, None
+    clock = Mock(return_value=0)
+    controller = Controller("me", cluster, cluster, lambda _: None, WaitingMembers(), Metrics(), clock)
+    clock.return_value = 61
+    controller.reconcile_once()
+    assert (controller.status["survivors"], controller.status["unreachable"]) == ([0], [1, 2])
+
+    cluster.read_record = Mock(side_effect=UnavailableError("no answer"))
+    controller.run(Mock(wait=Mock(side_effect=[False, True])))
+    assert controller.status.keys().isdisjoint({"survivors", "unreachable"})
+
+
 @pytest.mark.parametrize(
     ("pod_state", "seconds", "is_advised"),
     [("unready", 400, False), ("unready", 700, True), ("on_lost_nodes", 61, True)],
