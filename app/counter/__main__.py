@@ -37,13 +37,14 @@ def main() -> int:
     Returns the exit code: 0 after such a signal, 2 if an environment variable is invalid.
     """
     parser = new_parser("counter", __doc__, Settings)
-    # Earlier releases ignore COUNTER_CLIENTS, so they would serve everybody without a token. Passing this option
-    # prevents that, because they don't know the option and refuse to start.
-    parser.add_argument("--require-tokens", action="store_true", help="refuse to start unless COUNTER_CLIENTS is set")
-    arguments = parser.parse_args()
+    # Release 1.0.0 ignores COUNTER_CLIENTS, so it would serve everybody without a token. Passing this option prevents
+    # that, because 1.0.0 does not know it and refuses to start. Here it must have no effect, because `kubectl rollout
+    # undo` may bring it back after `clients` was removed.
+    parser.add_argument("--require-tokens", action="store_true", help="has no effect: COUNTER_CLIENTS decides")
+    parser.parse_args()
     try:
         config = read_settings(Settings, os.environ)
-        clients = _read_clients(config.clients, is_required=arguments.require_tokens)
+        clients = _read_clients(config.clients)
     except SettingsError as error:
         print(error, file=sys.stderr)
         return 2
@@ -53,10 +54,10 @@ def main() -> int:
     return 0
 
 
-def _read_clients(text: str, *, is_required: bool) -> Clients:
+def _read_clients(text: str) -> Clients:
     """Parse COUNTER_CLIENTS. Raises SettingsError, which never quotes the text in case it contains a token."""
     try:
-        return parse_clients(text) if text or is_required else Clients()
+        return parse_clients(text) if text else Clients()
     except ValueError as error:
         raise SettingsError([f"COUNTER_CLIENTS {error}"]) from None
 

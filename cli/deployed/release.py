@@ -30,7 +30,8 @@ def _is_too_old(deployment: Deployment) -> bool:
     if not pods:
         replicas = kube.get(named("Deployment", namespace, "counter-deployment"))
         return replicas is not None and "LOOPBACK_PORT" not in _variable_names(replicas["spec"]["template"])
-    # Before 1.8.0, only replicas that require tokens have the loopback port. So only those must be asked.
+    # Before 1.8.0, only replicas that require tokens have the loopback port. So only those must be asked, unless
+    # they get their clients from a ConfigMap, which no such release did.
     variables = _variable_names(pods[0])
     if {"LOOPBACK_PORT", "COUNTER_CLIENTS"} <= variables:
         response = call_pod(kube, pods[0], PORTS[Workload.COUNTER]["metrics"], "GET", "/version")
@@ -39,5 +40,6 @@ def _is_too_old(deployment: Deployment) -> bool:
 
 
 def _variable_names(pod: Object) -> set[str]:
-    """Return the names of the environment variables in a pod or its template."""
-    return {variable["name"] for container in pod["spec"]["containers"] for variable in container.get("env", [])}
+    """Return the names of the environment variables whose values are part of a pod or its template."""
+    variables = [variable for container in pod["spec"]["containers"] for variable in container.get("env", [])]
+    return {variable["name"] for variable in variables if "value" in variable}

@@ -89,21 +89,26 @@ def replica(unused_ports):
 
 
 @pytest.mark.parametrize(
-    ("options", "clients"),
+    "clients",
     [
-        (["--require-tokens"], ""),
-        ([], "s3cret"),
-        ([], "{}"),
-        ([], '{"shop": {"tokens": ["s3cret"], "count": ["*"], "read": []}}'),
-        ([], '{"shop": {"tokens": ["sha256:%s"], "count": "orders*", "read": []}}' % ("0" * 64)),
+        "s3cret",
+        "{}",
+        '{"shop": {"tokens": ["s3cret"], "count": ["*"], "read": []}}',
+        '{"shop": {"tokens": ["sha256:%s"], "count": "orders*", "read": []}}' % ("0" * 64),
     ],
 )
-def test_replica_with_unreadable_clients_does_not_start(replica, options, clients):
-    process = start("-m", "counter", *options, **replica, COUNTER_CLIENTS=clients)
+def test_replica_with_unreadable_clients_does_not_start(replica, clients):
+    process = start("-m", "counter", **replica, COUNTER_CLIENTS=clients)
     output, _ = process.communicate(timeout=60)
     assert process.returncode == 2
     assert "COUNTER_CLIENTS " in output
     assert "s3cret" not in output
+
+
+def test_revision_with_tokens_starts_without_clients(replica):
+    program = "from counter import __main__ as main; main._serve = lambda _, clients: print(clients); main.main()"
+    output, _ = start("-c", program, "--require-tokens", **replica, COUNTER_CLIENTS="").communicate(timeout=60)
+    assert output == "Clients(by_hash=None)\n"
 
 
 def test_failed_thread_ends_process(replica):

@@ -119,6 +119,7 @@ def test_removed_pod_security_label_stays_removed(make, new_stack):
         ("Service", "etcd", {"spec": {"ports": [{"port": 2379}]}}),
         ("ConfigMap", "etcd-config", {"data": {"etcd.conf": ""}}),
         ("ConfigMap", "etcd-cluster", {}),
+        ("ConfigMap", "counter-clients", {}),
         (
             "PersistentVolumeClaim",
             "data-etcd-0",

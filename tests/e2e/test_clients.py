@@ -72,17 +72,20 @@ def in_stranger(system, *command):
 
 def test_tokens_lock_out_strangers_and_removed_clients(system, stranger, checkout):
     old, new, leaving = (replace(system, token=token) for token in ("old", "new", "leaving"))
-    before = system.fetch_total()
+    before, revision_without_clients = system.fetch_total(), current_revision(system)
 
     with incrementing(old, clients=4, keyed=1, timeout=REQUEST_TIMEOUT) as with_old:
         up(checkout, clients={"shop": client("old", "new"), "bar": client("leaving")})
         assert system.get("/increment").status_code == 401
         assert leaving.get("/fetch").status_code == 200
+    with_leaving, revision_with_leaving = running_replicas(system), current_revision(system)
     with incrementing(new, clients=4, keyed=1, timeout=REQUEST_TIMEOUT) as with_new:
         up(checkout, clients={"shop": client("new")})
-        pods = json.loads(system.kubectl("get", "pods", "--selector=app.kubernetes.io/name=counter", "--output=json"))
-        assert token_hash("leaving") not in json.dumps([pod for pod in pods["items"] if is_running(pod)])
+        assert running_replicas(system).isdisjoint(with_leaving)
         assert [each.get("/increment").status_code for each in (old, leaving)] == [401, 401]
+        for revision in (revision_with_leaving, revision_without_clients):
+            undo(system, revision)
+            assert [each.get("/increment").status_code for each in (system, old, leaving)] == [401] * 3
 
     answers, total = [*with_old, *with_new], new.fetch_total()
     assert answered(with_old)
@@ -104,8 +107,23 @@ def test_tokens_lock_out_strangers_and_removed_clients(system, stranger, checkou
     assert listed_total(system) == total
 
 
-def is_running(pod):
-    return pod["status"]["phase"] == "Running"
+def running_replicas(system):
+    """Return the names of the replicas that run, including those that are terminating."""
+    selectors = "--selector=app.kubernetes.io/name=counter", "--field-selector=status.phase=Running"
+    return {*system.kubectl("get", "pods", *selectors, "--output=name").split()}
+
+
+def current_revision(system):
+    deployment = json.loads(system.kubectl("get", "deployment/counter-deployment", "--output=json"))
+    return deployment["metadata"]["annotations"]["deployment.kubernetes.io/revision"]
+
+
+def undo(system, revision):
+    """Roll the replicas back to a revision, and wait until only its pods run."""
+    before = running_replicas(system)
+    system.kubectl("rollout", "undo", "deployment/counter-deployment", f"--to-revision={revision}")
+    system.kubectl("rollout", "status", "deployment/counter-deployment", "--timeout=300s")
+    wait_for("the end of the previous replicas", lambda: running_replicas(system).isdisjoint(before))
 
 
 def test_service_changes_type_while_pods_count(system, stranger, checkout):

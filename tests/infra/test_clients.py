@@ -9,24 +9,47 @@ from counter.http.access import parse_clients, token_hash
 from ha_counter.config.exposure import exposure_warnings
 from ha_counter.config.parsing import add_defaults
 from ha_counter.errors import CommandError
-from tests.infra.component import REQUIRED, problems_of
+from tests.infra.component import REQUIRED, problems_of, run_with
 from tests.infra.configs import config_run, dev_config
-from tests.infra.program_run import SERVICE, run_program
+from tests.infra.program_run import DEPLOYMENT, SERVICE, readable_inputs, run_program
 
 HASH = token_hash("s3cret")
 SHOP = {"tokens": [HASH], "count": ["orders"]}
+CONFIG_MAP = "kubernetes:core/v1:ConfigMap"
+
+
+def pod_template(run):
+    return run.find(DEPLOYMENT, "counter-deployment").inputs["spec"]["template"]
+
+
+def clients_of_replica(run):
+    """Return the value of COUNTER_CLIENTS, which must come from a ConfigMap that the pod can't start without."""
+    [container] = pod_template(run)["spec"]["containers"]
+    [variable] = [variable for variable in container["env"] if variable["name"] == "COUNTER_CLIENTS"]
+    assert variable["valueFrom"] == {"configMapKeyRef": {"name": "counter-clients", "key": "clients"}}
+    return run.find(CONFIG_MAP, "counter-clients").inputs["data"]["clients"]
 
 
 def test_replica_gets_normalized_clients():
     shop = {"tokens": f" {HASH.upper()} ", "count": "tickets-*", "read": None}
     run = run_program({**dev_config(), "clients": json.dumps({"shop": shop})})
 
-    deployment = run.find("kubernetes:apps/v1:Deployment", "counter-deployment").inputs
-    [container] = deployment["spec"]["template"]["spec"]["containers"]
-    [text] = [variable["value"] for variable in container["env"] if variable["name"] == "COUNTER_CLIENTS"]
-    client = parse_clients(text).identify({"HTTP_AUTHORIZATION": "Bearer s3cret"})
+    client = parse_clients(clients_of_replica(run)).identify({"HTTP_AUTHORIZATION": "Bearer s3cret"})
     assert (client.name, "tickets-1" in client.countable, "t" in client.readable) == ("shop", True, False)
-    assert container["args"] == ["--require-tokens"]
+    assert pod_template(run)["spec"]["containers"][0]["args"] == ["--require-tokens"]
+    assert HASH not in json.dumps(pod_template(run))
+    assert pod_template(run) != pod_template(config_run("clients")), "other clients must replace the replicas"
+
+
+def test_replica_reads_config_map_without_clients():
+    assert clients_of_replica(config_run("dev")) == ""
+
+
+def test_secret_clients_and_their_hash_stay_secret(tmp_path):
+    run = run_with(f'HaCounter("mine", {{**ARGS, "clients": pulumi.Output.secret({ {"shop": SHOP} })}})', tmp_path)
+
+    assert readable_inputs(run.find(CONFIG_MAP, "counter-clients"))["data"] == "[secret]"
+    assert readable_inputs(run.find(DEPLOYMENT, "counter-deployment"))["spec"] == "[secret]"
 
 
 @pytest.mark.parametrize(

@@ -35,7 +35,7 @@ def fixed_names(namespace: str, snapshot_volume: str) -> Iterator[tuple[str, str
     members = [f"etcd-{member}" for member in range(MAX_MEMBERS)]
     claimants = [*members, f"{Workload.BACKUP}-0"] if snapshot_volume == "claim" else members
     names: dict[str, Sequence[str]] = {
-        "ConfigMap": ["etcd-cluster", "etcd-config"],
+        "ConfigMap": ["counter-clients", "etcd-cluster", "etcd-config"],
         "Deployment": ["counter-deployment", Workload.CONTROLLER, *backup],
         "PersistentVolumeClaim": [f"data-{pod}" for pod in claimants],
         "Pod": members,

@@ -1,5 +1,6 @@
-"""The counter: a Deployment, and the Service through which clients reach it."""
+"""The counter: a Deployment, the ConfigMap with its clients, and the Service through which they reach it."""
 
+import hashlib
 import json
 from collections.abc import Sequence
 from operator import itemgetter
@@ -11,6 +12,7 @@ from pulumi_kubernetes.meta.v1 import LabelSelectorArgs
 
 from ha_counter.config import sizing
 from ha_counter.config.outputs import resolved
+from ha_counter.config.settings import Settings
 from ha_counter.names import LOOPBACK_PORT, PORTS, Workload
 from ha_counter.resources.endpoints import Endpoints
 from ha_counter.resources.pods import env_from_pod, http_probe, pod_template
@@ -33,6 +35,14 @@ class Counter(pulumi.ComponentResource):
     def __init__(self, shared: SharedArgs, endpoints: Endpoints, after: Sequence[pulumi.Resource]) -> None:
         super().__init__("ha-counter:index:Counter", "counter", None, shared.opts)
         start_seconds = resolved(shared.settings, sizing.replica_start_seconds)
+        # The clients are not in the pod template, because `kubectl rollout undo` would bring back revoked tokens. The
+        # ConfigMap also exists without clients, so that a revision from that time enforces later ones.
+        clients = core.ConfigMap(
+            "counter-clients",
+            metadata=shared.metadata(_LABELS, "counter-clients"),
+            data={"clients": resolved(shared.settings, _clients_text)},
+            opts=pulumi.ResourceOptions(parent=self),
+        )
         self.deployment = apps.Deployment(
             "counter-deployment",
             metadata=shared.metadata(_LABELS, "counter-deployment", AWAIT_ROLLOUT),
@@ -45,7 +55,7 @@ class Counter(pulumi.ComponentResource):
                     rolling_update=apps.RollingUpdateDeploymentArgs(max_unavailable=0, max_surge=1),
                 ),
                 progress_deadline_seconds=pulumi.Output.from_input(start_seconds).apply(lambda seconds: 120 + seconds),
-                template=shared.resolved(lambda plain: _pods(plain, endpoints)),
+                template=shared.resolved(lambda plain: _pods(plain, endpoints, clients)),
             ),
             opts=pulumi.ResourceOptions(
                 parent=self,
@@ -80,17 +90,29 @@ def _service(shared: SharedArgs) -> core.ServiceSpecArgs:
     )
 
 
-def _pods(shared: SharedArgs, endpoints: Endpoints) -> core.PodTemplateSpecArgs:
-    # The client list is part of the pod template, so changing it replaces the replicas.
-    clients = shared.settings["clients"]
-    access = {"COUNTER_CLIENTS": json.dumps(clients, sort_keys=True)}
+def _clients_text(settings: Settings) -> str:
+    """Return the clients as JSON, or "" if no token is needed."""
+    return json.dumps(settings["clients"], sort_keys=True) if settings["clients"] else ""
+
+
+def _clients_version(settings: Settings, clients: core.ConfigMap) -> pulumi.Output[str]:
+    """Return a text that changes with the clients, to trigger a rollout. Replicas read the ConfigMap only at startup.
+
+    The hash alone would not do, because after an undo, the live template may already have the hash of the next clients.
+    Manifests have no resource version.
+    """
+    digest = hashlib.sha256(_clients_text(settings).encode()).hexdigest()[:16]
+    return clients.metadata.resource_version.apply(lambda version: f"{digest}-{version}" if version else digest)
+
+
+def _pods(shared: SharedArgs, endpoints: Endpoints, clients: core.ConfigMap) -> core.PodTemplateSpecArgs:
     memory = shared.settings["etcd_memory_limit"]
     return pod_template(
         shared,
         Workload.COUNTER,
         labels=_LABELS,
-        annotations=endpoints.annotation,
-        args=["--require-tokens"] if clients else [],
+        annotations={**endpoints.annotation, "ha-counter/clients": _clients_version(shared.settings, clients)},
+        args=["--require-tokens"] if shared.settings["clients"] else [],  # keeps an image of 1.0.0 from starting
         env={
             "MY_POD_NAME": env_from_pod("metadata.name"),
             "MY_POD_NAMESPACE": env_from_pod("metadata.namespace"),
@@ -106,7 +128,9 @@ def _pods(shared: SharedArgs, endpoints: Endpoints) -> core.PodTemplateSpecArgs:
             "HOLD_AFTER_LOSS": "false" if shared.settings["hold"] == "never" else "true",
             "LOG_LEVEL": shared.settings["counter_log_level"],
             "LOOPBACK_PORT": str(LOOPBACK_PORT),
-            **(access if clients else {}),
+            "COUNTER_CLIENTS": core.EnvVarSourceArgs(
+                config_map_key_ref=core.ConfigMapKeySelectorArgs(name=clients.metadata.name, key="clients")
+            ),
         },
         # Probes use a different port than clients. Otherwise an overloaded replica would fail its probes and be
         # restarted or taken out of the Service, which would overload the other replicas.

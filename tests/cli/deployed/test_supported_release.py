@@ -38,6 +38,16 @@ def test_replica_with_tokens_is_asked_for_its_release(run, kube, capsys, answer,
         assert (run("counters"), TOO_OLD in capsys.readouterr().err) == (int(is_refused), is_refused)
 
 
+def test_replica_with_clients_config_map_is_not_asked(run, kube):
+    pod = kube.find("Pod", "counter-1")
+    pod["spec"]["containers"][0]["env"].append({"name": "COUNTER_CLIENTS", "valueFrom": {}})
+    kube.put(pod)
+    with FakeHttpServer() as replica:
+        kube.ports[NAMESPACE, "counter-1", 8082] = replica.port
+
+        assert (run("counters"), replica.requests) == (0, [])
+
+
 @pytest.mark.parametrize(("variables", "is_refused"), [([], True), (["LOOPBACK_PORT"], False)])
 def test_template_decides_without_replicas(run, kube, capsys, variables, is_refused):
     kube.put({**kube.find("Pod", "counter-1"), "status": {"phase": "Failed"}})
