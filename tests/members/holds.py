@@ -25,6 +25,13 @@ def assert_no_hold(replicas: Sequence[RunningReplica], answers: Iterable[Answer]
     assert [_read_reason(each) for each in replicas] == [None] * len(replicas)
 
 
+def assert_hold(running: RunningReplica, reason: HoldReason) -> None:
+    """Check that a replica comes to be on hold for this reason, and refuses an increment."""
+    wait_until(lambda: _read_reason(running), "counting is on hold")
+    assert _read_reason(running) == reason
+    assert increment(running.replica).failure == ON_HOLD
+
+
 def raise_and_resume(
     replicas: Sequence[RunningReplica], highest: Mapping[str, int], reason: HoldReason = HoldReason.LOSS
 ) -> dict[str, int]:
@@ -34,9 +41,7 @@ def raise_and_resume(
     """
     first = replicas[0]
     for each in replicas:
-        wait_until(lambda each=each: _read_reason(each), "counting is on hold")
-        assert _read_reason(each) == reason
-        assert increment(each.replica).failure == ON_HOLD
+        assert_hold(each, reason)
     totals = {name: _read_total(first, name) for name in highest}
     response = _call(first, "PUT", "/raise", highest).json()
     assert response["failures"] == {}

@@ -10,7 +10,7 @@ from contextlib import closing, suppress
 from datetime import timedelta
 
 import pytest
-from aetcd.rpc import TxnRequest
+from aetcd.rpc import RangeRequest, TxnRequest
 from obstore.store import S3Store
 from prometheus_client import generate_latest
 
@@ -24,6 +24,7 @@ from etcd.operations import delete, put
 from local.garage import BUCKET, REGION
 from member import journal
 from service.epochs import View, parse_epoch
+from service.holds import HoldReason, parse_acceptance
 from tests.members.bucket_proxy import bucket_proxy
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.monitoring.promtool import alert_errors
@@ -95,7 +96,14 @@ class Running:
     def own_totals(self, totals):
         return {name.removeprefix(self.prefix): total for name, total in totals.items() if name.startswith(self.prefix)}
 
+    def hold_reason(self):
+        """Return the reason with which a backup service has put counting on hold, or None if none has."""
+        pairs = self.etcd.read(RangeRequest(key=keys.RESUMED)).kvs
+        return parse_acceptance(pairs[0].value).reason if pairs else None
+
     def close(self):
+        self.backup.close()
+        self.etcd.transact(TxnRequest(success=[delete(keys.RESUMED)]))  # a hold would stop the next tests
         self.etcd.close()
 
 
@@ -403,6 +411,7 @@ def test_other_history_stops_uploads_until_deleted(running, objects, other_objec
 
     assert "in epoch 9" in wait_for_problem(running.backup, "another deployment is counting")
 
+    assert running.hold_reason() is HoldReason.OTHER_HISTORY
     before = objects.list().collect()
     revision = running.write(invoices=2)
     wait_until(lambda: running.backup.overview()["log"]["complete_to"] >= revision, "the journal has it")
@@ -411,6 +420,71 @@ def test_other_history_stops_uploads_until_deleted(running, objects, other_objec
     assert bucket_of(running.backup)["last_epoch"] == 9
     objects.delete(other_object)
     wait_until_copied(running.backup)
+
+
+def test_hold_never_only_reports_other_history(running, start, objects):
+    running.backup.close()
+    backup = start(running.endpoints, holds_after_loss=False)
+
+    objects.put(OTHER_SNAPSHOT, b"")
+
+    wait_for_problem(backup, "another deployment is counting")
+    assert running.hold_reason() is None
+
+
+def empty(objects):
+    objects.delete(names(objects, ""))
+
+
+def damage(objects):
+    for name in names(objects, ""):
+        flip_a_byte(objects, name)
+
+
+def delete_snapshots(objects):
+    objects.delete(names(objects, "snapshots"))
+
+
+@pytest.mark.parametrize("spoil", [empty, damage, delete_snapshots])
+def test_empty_or_damaged_bucket_begins_no_hold(running, start, objects, spoil):
+    running.backup.close()
+    spoil(objects)
+
+    wait_until_copied(start(running.endpoints))  # a new volume knows the least about the bucket
+
+    assert running.hold_reason() is None
+
+
+def test_slow_or_unreachable_bucket_begins_no_hold(running, start, garage):
+    running.backup.close()
+    with bucket_proxy(garage.endpoint, lambda *_: time.sleep(2 * offsite.CHECK_INTERVAL)) as url:
+        backup = start(running.endpoints, offsite_endpoint=url)
+        wait_until_copied(backup)
+
+    wait_until(lambda: not bucket_of(backup)["is_readable"], "a check of the bucket has failed")
+    wait_for_problem(backup, "the bucket does not answer")
+    assert running.hold_reason() is None
+
+
+def test_bucket_of_other_stack_begins_no_hold(running, objects):
+    objects.put(OTHER_SNAPSHOT.replace("prod.db", "staging.db"), b"")
+
+    wait_for_problem(running.backup, "another stack owns the bucket")
+
+    assert running.hold_reason() is None
+
+
+def test_renamed_stack_begins_no_hold(running, start):
+    running.backup.close()
+
+    renamed = start(running.endpoints, "running", offsite_owner="numbers/live")
+    wait_for_problem(renamed, "another stack owns the bucket")
+    renamed.close()
+    wait_until_copied(
+        start(running.endpoints, "running", offsite_owner="numbers/live", offsite_former_owner="numbers/prod")
+    )
+
+    assert running.hold_reason() is None
 
 
 def test_empty_volume_waits_for_the_record(running, start):

@@ -7,7 +7,6 @@ import json
 import shutil
 import time
 from contextlib import closing, contextmanager
-from urllib.request import Request
 
 from aetcd.rpc import TxnRequest
 
@@ -17,7 +16,7 @@ from etcd.client import EtcdClient
 from etcd.operations import delete
 from local.garage import BUCKET, running_garage
 from service.holds import HoldReason
-from service.web import call, response_body
+from service.web import call
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.healing.deployment import BACKUP_METRICS_URL, BACKUP_URL, NAMESPACE, unpack_format
 from tests.members.healing.second_deployment import SHARED_HOST, count_elsewhere, make_link, second_deployment
@@ -27,15 +26,20 @@ from tests.members.healing.steps import (
     count_each,
     end_hold,
     epoch_of,
+    export,
     is_running,
     lose_all_data,
     lose_volumes,
     make_manual_request,
+    operator_with_backup,
+    restore,
+    upload,
+    wait_for_restore,
     wait_until_healthy,
     wait_until_uploaded,
 )
-from tests.members.holds import raise_and_resume
-from tests.members.load import increment, running_replicas, total_of
+from tests.members.holds import assert_hold, raise_and_resume
+from tests.members.load import ON_HOLD, Load, increment, running_replicas, total_of
 from tests.monitoring.promtool import alert_errors
 
 _MERGE_ADVICE = f"run `ha-counter restore latest --namespace {NAMESPACE}`"
@@ -88,10 +92,39 @@ def _assert_members_wait(deployment, advice=_MERGE_ADVICE):
     assert not any(map(is_running, range(3)))
 
 
-def _restore(deployment, kind=RequestKind.CONTINUE, **arguments):
-    """Do what `ha-counter restore` does. By default, that is `restore latest`."""
-    make_manual_request(deployment, kind, **arguments)
-    wait_until(lambda: deployment.kubernetes.record.open_request is None, "the restore is done", timeout=2 * TIMEOUT)
+def _assert_only_own_objects(deployment, garage):
+    cluster = f"-C{deployment.kubernetes.record.cluster_id:016x}-"
+    assert [each for each in garage.client().list().collect() if cluster not in each["path"]] == []
+
+
+def _count_until_hold(since):
+    """Count `tickets` until another history puts counting on hold. Print how long after `since()` the last value came.
+
+    `since` is called while the clients count. It causes the hold, and returns a `time.monotonic` timestamp.
+    """
+    with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:
+        with closing(Load([running], clients=1, interval=0.05, counters=["tickets"])) as load:
+            load.wait_for_progress(3)
+            started_at = since()
+            wait_until(lambda: load.history.answers[-1].failure == ON_HOLD, "a client is refused")
+        assert_hold(running, HoldReason.OTHER_HISTORY)
+    last = max(load.history.answers, key=lambda answer: answer.value)
+    assert total_of(ENDPOINTS, "tickets") == last.value
+    print(f"the old deployment returns its last value after {last.ended_at - started_at:.1f} s")
+
+
+def _assert_resume_is_refused():
+    with operator_with_backup() as operator:
+        exit_code, output = operator.run("resume", "--yes")
+        assert (exit_code, "the bucket has another history" in output) == (1, True), output
+        assert operator.request("POST", "/increment").status_code == 503
+
+
+def _resume_and_take_over(deployment):
+    wait_until(lambda: deployment.bucket().get("awaits_resume"), "backup waits for the resume")
+    with operator_with_backup() as operator:
+        exit_code, output = operator.run("resume", "--yes")
+        assert (exit_code, "Any other deployment of this count will then stop" in output) == (0, True), output
 
 
 def _assert_continues_from(deployment, *histories, is_resumed=False):
@@ -115,35 +148,69 @@ def _assert_survives_loss(deployment, history):
     _assert_continues_from(deployment, history)
 
 
-def _lose_bucket_to_drill(deployment):
-    """Have a second deployment take over the bucket while the first one keeps counting. Returns both histories."""
+@contextmanager
+def _copy_on_hold(deployment, garage):
+    """Run a copy during the block. Nobody has resumed it, so it must not disturb production.
+
+    Yields the copy, and production's history.
+    """
     _count_and_upload(deployment, orders=10, invoices=10)
-    drill = count_elsewhere(deployment.backup_variables, invoices=20)
-    return count_each(orders=90, invoices=1), drill
+    with second_deployment(deployment.backup_variables) as copy:
+        copy.assert_awaits_resume()
+        deployment.restart_backup()  # so that the backup service checks the bucket now
+        production = _count_and_upload(deployment, orders=90, invoices=1)
+        assert deployment.bucket()["problem"] is None
+        _assert_only_own_objects(deployment, garage)
+        yield copy, production
 
 
 def taken_bucket(deployment, rng):
-    """A recovery drill takes over production's bucket. The alert fires, and the advised command runs before a loss."""
-    with _with_bucket(deployment):
-        histories = _lose_bucket_to_drill(deployment)
-        _wait_for_advice(deployment)
-        metrics = call(BACKUP_METRICS_URL, 5.0).decode()
-        assert alert_errors(metrics, "another deployment is counting", deployment.folder) == ""
-        _restore(deployment)
-        _assert_survives_loss(deployment, _assert_continues_from(deployment, *histories))
+    """A copy is resumed while production runs. Production goes on hold, and the alert fires.
+
+    After the advised merge, production takes the bucket back, and the copy goes on hold.
+    """
+    with _with_bucket(deployment) as garage:
+        with _copy_on_hold(deployment, garage) as (copy, production):
+            _count_until_hold(copy.resume)
+            other = copy.count(invoices=20)
+            _wait_for_advice(deployment)
+            metrics = call(BACKUP_METRICS_URL, 5.0).decode()
+            assert alert_errors(metrics, "another deployment is counting", deployment.folder) == ""
+            _assert_resume_is_refused()
+            restore(deployment)
+            _resume_and_take_over(deployment)
+            merged = _assert_continues_from(deployment, production, other, is_resumed=True)
+            copy.restart_backup()  # so that the backup service checks the bucket now
+            copy.assert_hold(reason=HoldReason.OTHER_HISTORY)
+        _assert_survives_loss(deployment, merged)
+
+
+def taken_bucket_and_drop(deployment, rng):
+    """Like `taken_bucket`, but the operator drops the copy's history, as the refusal of `resume` describes."""
+    with _with_bucket(deployment) as garage, _copy_on_hold(deployment, garage) as (copy, production):
+        copy.restart_backup()
+        copy.assert_awaits_resume()
+        _assert_only_own_objects(deployment, garage)
+        _count_until_hold(copy.resume)
+        copy.count(invoices=20)
+        _assert_resume_is_refused()
+        snapshot = json.loads(call(f"{BACKUP_URL}/snapshots", TIMEOUT, None, b""))["name"]
+        restore(deployment, RequestKind.SNAPSHOT, snapshot=snapshot, back=True)
+        _resume_and_take_over(deployment)
+        _assert_continues_from(deployment, production, is_resumed=True)
 
 
 def taken_bucket_and_restart(deployment, rng):
     """Like `taken_bucket`, but production restarts. Its members wait, and its backup service keeps its own count."""
-    with _with_bucket(deployment):
-        histories = _lose_bucket_to_drill(deployment)
-        counted_at = time.time()
-        wait_until(lambda: deployment.has_saved(counted_at), "backup has what was counted")
+    with _with_bucket(deployment) as garage:
+        with _copy_on_hold(deployment, garage) as (copy, production):
+            copy.resume()
+            histories = production, copy.count(invoices=20)
         _stop_all(deployment)
         _deploy_again(deployment)
         _assert_members_wait(deployment)
         assert json.loads(call(f"{BACKUP_URL}/exports", TIMEOUT, None, b""))["named_sum"] == 100 + 11
-        _restore(deployment)
+        restore(deployment)
         _assert_continues_from(deployment, *histories)
 
 
@@ -165,7 +232,25 @@ def fail_back(deployment, rng):
         deployment.stop_backup()
         _assert_members_wait(deployment, "the backup service does not answer")
         deployment.start_backup()
-        _restore(deployment)
+        restore(deployment)
+        _assert_continues_from(deployment, *histories)
+
+
+def fail_back_with_backup_last(deployment, rng):
+    """The old cluster starts again after a failover. Its members count until its backup service has started, too."""
+    with _with_bucket(deployment):
+        histories = _move_away(deployment)
+        deployment.start_controller()
+        for member in range(3):
+            deployment.kubernetes.return_node(member)
+
+        def start_backup():
+            deployment.start_backup()
+            return time.monotonic()
+
+        _count_until_hold(start_backup)
+        _assert_resume_is_refused()
+        restore(deployment)
         _assert_continues_from(deployment, *histories)
 
 
@@ -179,14 +264,14 @@ def fail_back_from_other_stack(deployment, rng):
         make_manual_request(deployment, RequestKind.CONTINUE)
         _assert_members_wait(deployment, "the restore waits")
         deployment.restart_backup(OFFSITE_FORMER_OWNER="ha-counter/new")
-        wait_until(lambda: deployment.kubernetes.record.open_request is None, "the restore is done")
+        wait_for_restore(deployment)
         _assert_continues_from(deployment, *histories)
 
 
 def fail_back_without_bucket(deployment, rng):
     """Fail back while the bucket is unreachable, so the members start with their own data.
 
-    When the bucket is reachable again, the backup service reports the other history.
+    When the bucket is reachable again, the backup service puts counting on hold.
     """
     with _with_bucket(deployment) as garage:
         histories = _move_away(deployment)
@@ -194,9 +279,13 @@ def fail_back_without_bucket(deployment, rng):
         _deploy_again(deployment)
         wait_until_healthy(deployment)
         assert (epoch_of(deployment), count_each(invoices=1)[0]) == (1, {"invoices": 11})
-        garage.start()
-        wait_until(lambda: deployment.bucket().get("has_other_history"), "backup has read the bucket")
-        _restore(deployment)
+
+        def start_bucket():
+            garage.start()
+            return time.monotonic()
+
+        _count_until_hold(start_bucket)
+        restore(deployment)
         _assert_continues_from(deployment, *histories)
 
 
@@ -205,21 +294,20 @@ def fail_back_to_snapshot(deployment, rng):
 
     The other history stays discarded, even if nothing has been uploaded to the bucket since.
     """
-    with _with_bucket(deployment) as garage:
+    with _with_bucket(deployment):
         _count_and_upload(deployment, orders=10, invoices=10)
         deployment.take_snapshot()
         snapshot = json.loads(call(f"{BACKUP_URL}/snapshots", 5.0))["newest"]
         _stop_all(deployment)
         count_elsewhere(deployment.backup_variables, orders=90)
-        garage.run("bucket", "deny", "--write", BUCKET, "--key", garage.access_key_id)
         _deploy_again(deployment)
         _assert_members_wait(deployment)
-        _restore(deployment, RequestKind.SNAPSHOT, snapshot=snapshot, back=True)
-        wait_until(lambda: "keys are refused" in (deployment.bucket().get("problem") or ""), "backup tries to upload")
+        restore(deployment, RequestKind.SNAPSHOT, snapshot=snapshot, back=True)
+        wait_until(lambda: deployment.bucket().get("awaits_resume"), "backup waits for the resume")
         _stop_all(deployment)
         _deploy_again(deployment)
         wait_until_healthy(deployment)
-        _restore(deployment)
+        restore(deployment)
         assert end_hold({"orders": 100}) == {"orders": 10}
         assert count_each(orders=1)[0] == {"orders": 101}
 
@@ -246,7 +334,7 @@ def mistyped_prefix(deployment, rng):
             first = increment(running.replica, name="tickets", key="a")
             deployment.restart_backup(OFFSITE_URL=f"s3://{BUCKET}")
             _wait_for_advice(deployment)
-            _restore(deployment)
+            restore(deployment)
             assert raise_and_resume([running], {"refunds": 3}) == {}
             assert running.replica.count_epoch > first.count_epoch
             assert increment(running.replica, name="refunds").value == 4
@@ -258,22 +346,21 @@ def mistyped_prefix_and_restore(deployment, rng):
     """Like `mistyped_prefix`, but a restore runs before the typo is found, so the real count has the earlier epoch."""
     with _with_bucket(deployment):
         histories = _recover_with_wrong_prefix(deployment)
-        _restore(deployment)
+        restore(deployment)
         deployment.restart_backup(OFFSITE_URL=f"s3://{BUCKET}")
         _wait_for_advice(deployment)
-        _restore(deployment)
+        restore(deployment)
         _assert_continues_from(deployment, *histories)
 
 
 def rehearsal(deployment, rng):
-    """A rehearsal that uses production's access key continues the count, and writes nothing to the bucket."""
+    """A rehearsal with production's access key is resumed. It writes nothing, and production keeps counting."""
     with _with_bucket(deployment) as garage:
         _count_and_upload(deployment, orders=10)
         variables = deployment.backup_variables | {"OFFSITE_OWNER": "ha-counter/rehearsal", "OFFSITE_READ_ONLY": "true"}
         values, _ = count_elsewhere(variables, orders=5)
         assert values == {"orders": 15}
-        cluster = f"-C{deployment.kubernetes.record.cluster_id:016x}-"
-        assert [each for each in garage.client().list().collect() if cluster not in each["path"]] == []
+        _assert_only_own_objects(deployment, garage)
         deployment.restart_backup()  # so that the backup service checks the bucket now
         assert _count_and_upload(deployment, orders=1)[0] == {"orders": 11}
         assert deployment.bucket()["problem"] is None
@@ -284,17 +371,17 @@ def promoted_rehearsal(deployment, rng):
     make_link()
     with running_garage(deployment.folder / "garage", SHARED_HOST) as garage:
         lose_all_data(deployment)
-        with second_deployment(garage.backup_variables(), is_first=True) as count_in_production:
-            count_in_production(orders=10)
+        with second_deployment(garage.backup_variables()) as first:
+            first.count(orders=10)
             variables = {"OFFSITE_OWNER": "ha-counter/rehearsal", "OFFSITE_READ_ONLY": "true"}
             _deploy_again(deployment, **garage.backup_variables() | variables)
             assert end_hold({"orders": 10}) == {}
             rehearsed = count_each(orders=1, invoices=5)
             assert rehearsed[0]["orders"] == 11
-            production = count_in_production(orders=290)
+            production = first.count(orders=290)
         deployment.restart_backup(OFFSITE_READ_ONLY="false", OFFSITE_FORMER_OWNER="ha-counter/dev")
         _wait_for_advice(deployment)
-        _restore(deployment)
+        restore(deployment)
         _assert_continues_from(deployment, rehearsed, production)
 
 
@@ -317,14 +404,14 @@ def _lost_without_bucket(deployment, garage):
     meanwhile = count_each(orders=1, invoices=5)
     garage.start()
     wait_until(lambda: deployment.bucket().get("has_other_history"), "backup reports the bucket's history")
-    _restore(deployment)
+    restore(deployment)
     _assert_continues_from(deployment, real, meanwhile)
 
 
 def empty_without_bucket(deployment, rng):
     """The operator runs `restore --empty` while the bucket is unreachable."""
     with _with_bucket(deployment) as garage, _lost_without_bucket(deployment, garage):
-        _restore(deployment, RequestKind.EMPTY, back=False)
+        restore(deployment, RequestKind.EMPTY, back=False)
         end_hold({}, HoldReason.EMPTY)
 
 
@@ -332,12 +419,28 @@ def file_without_bucket(deployment, rng):
     """The operator restores an old export while the bucket is unreachable."""
     with _with_bucket(deployment) as garage:
         _count_and_upload(deployment, orders=10)
-        export = json.loads(call(f"{BACKUP_URL}/exports", TIMEOUT, None, b""))
-        content = call(f"{BACKUP_URL}/files/{export['name']}", TIMEOUT)
+        file = export()
         with _lost_without_bucket(deployment, garage):
-            upload = json.loads(response_body(Request(f"{BACKUP_URL}/files", content, method="PUT"), TIMEOUT))
-            _restore(deployment, RequestKind.SNAPSHOT, snapshot=upload["name"], back=False)
+            restore(deployment, RequestKind.SNAPSHOT, snapshot=upload(file), back=False)
             end_hold({})
+
+
+def only_deployment(deployment, rng):
+    """The only deployment is restored from each kind of source. It never takes its objects for another history."""
+    with _with_bucket(deployment):
+        total = _count_and_upload(deployment, orders=10)[0]["orders"]
+        file = export()
+        for kind in (RequestKind.CONTINUE, RequestKind.SNAPSHOT, RequestKind.EMPTY):
+            restore(deployment, kind, snapshot=upload(file) if kind is RequestKind.SNAPSHOT else "")
+            deployment.restart_backup()  # so that it has to judge the bucket by its volume alone
+            end_hold({}, HoldReason.EMPTY if kind is RequestKind.EMPTY else HoldReason.LOSS)
+            assert _count_and_upload(deployment, orders=1)[0] == {"orders": total + 1}
+            deployment.stop_backup()
+            shutil.rmtree(deployment.folder / "snapshots")
+            deployment.start_backup()
+            wait_until_uploaded(deployment)
+            total += 2
+            assert _count_and_upload(deployment, orders=1)[0] == {"orders": total}
 
 
 def stored_bucket(deployment, rng):
@@ -393,8 +496,10 @@ def incomplete_bucket(deployment, rng):
 
 BUCKET_SCENARIOS = (
     taken_bucket,
+    taken_bucket_and_drop,
     taken_bucket_and_restart,
     fail_back,
+    fail_back_with_backup_last,
     fail_back_from_other_stack,
     fail_back_without_bucket,
     fail_back_to_snapshot,
@@ -404,6 +509,7 @@ BUCKET_SCENARIOS = (
     promoted_rehearsal,
     empty_without_bucket,
     file_without_bucket,
+    only_deployment,
     stored_bucket,
     incomplete_bucket,
 )

@@ -3,20 +3,18 @@
 import shutil
 import time
 from contextlib import ExitStack
-from types import SimpleNamespace
 from unittest.mock import patch
 
 from chaos.history import answered
-from member.standalone_etcd import run
 from service.holds import HoldReason
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.healing.steps import (
+    CLUSTER,
     ENDPOINTS,
     count,
     epoch_of,
     lose_all_data,
     lose_volumes,
-    member_process,
     wait_until_healthy,
 )
 from tests.members.holds import assert_no_hold, hold, raise_and_resume
@@ -26,11 +24,6 @@ from tests.members.operators import clients_of, operator_of_new_replica
 # The scenario has its own network namespace, so the port is free.
 _PORT = "9200"
 
-_CLUSTER = SimpleNamespace(
-    endpoints=ENDPOINTS[:3],
-    etcdctl=lambda *words: run(["etcdctl", f"--endpoints={member_process(0).host}:2379", *words]),
-)
-
 
 def losses_with_retrying_clients(deployment, _rng):
     """Three times, the replica is killed and all members' volumes are lost. No client gets a duplicate.
@@ -39,25 +32,25 @@ def losses_with_retrying_clients(deployment, _rng):
     """
     # The last replica outlives the clients, because they wait for their last values.
     with ExitStack() as stack, clients_of(f"http://127.0.0.1:{_PORT}") as answers:
-        with operator_of_new_replica(_CLUSTER, PORT=_PORT):
+        with operator_of_new_replica(CLUSTER, PORT=_PORT):
             _wait_until_saved(deployment, answers)
         deployment.stop_backup()
         _lose_members(deployment)
 
-        with operator_of_new_replica(_CLUSTER, PORT=_PORT) as operator:
+        with operator_of_new_replica(CLUSTER, PORT=_PORT) as operator:
             _raise_and_resume(operator, answers, "increments may have been lost")
             _wait_until_saved(deployment, answers)
             deployment.stop_backup()
             _wait_for_values(answers)
         _lose_members(deployment)
 
-        with operator_of_new_replica(_CLUSTER, PORT=_PORT) as operator:
+        with operator_of_new_replica(CLUSTER, PORT=_PORT) as operator:
             assert _raise_and_resume(operator, answers, "increments may have been lost") > 0
         deployment.stop_backup()
         shutil.rmtree(deployment.folder / "snapshots")
         _lose_members(deployment)
 
-        operator = stack.enter_context(operator_of_new_replica(_CLUSTER, PORT=_PORT))
+        operator = stack.enter_context(operator_of_new_replica(CLUSTER, PORT=_PORT))
         assert total_of(ENDPOINTS) == 0
         _raise_and_resume(operator, answers, "began without data")
     owners = {(answer.value, answer.increment) for answer in answered(answers)}

@@ -1,6 +1,7 @@
 """Steps that the scenarios share: they count in the background, wait for states, and make manual requests."""
 
 import errno
+import json
 import os
 import shutil
 import socket
@@ -9,6 +10,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
+from urllib.parse import urlsplit
+from urllib.request import Request
 
 from aetcd import rpc
 
@@ -21,13 +25,22 @@ from etcd.member import MemberClient
 from member.addresses import CLIENT_PORT, PEER_PORT
 from member.data_dir import epoch_of as data_epoch
 from member.data_dir import revision_in
+from member.standalone_etcd import run
+from service import web
 from service.holds import HoldReason
 from tests.members.cluster import TIMEOUT, MemberProcess, wait_until
-from tests.members.healing.deployment import Deployment
+from tests.members.healing.deployment import BACKUP_URL, Deployment
 from tests.members.holds import assert_no_hold, raise_and_resume
 from tests.members.load import Answer, Load, RunningReplica, all_keys, increment, running_replicas, total_of
+from tests.members.operators import Operator, operator_of_new_replica
 
 ENDPOINTS = [Endpoint(f"etcd{member}", 2379) for member in range(5)]
+
+# The deployment's members, as an `Operator` needs them.
+CLUSTER = SimpleNamespace(
+    endpoints=ENDPOINTS[:3],
+    etcdctl=lambda *words: run(["etcdctl", f"--endpoints={member_process(0).host}:2379", *words]),
+)
 
 # Client timeout, in seconds. It is long, so that increments fail only because of the members, and not because the
 # machine is slow.
@@ -105,6 +118,14 @@ def end_hold(highest: Mapping[str, int], reason: HoldReason = HoldReason.LOSS) -
     """Run `raise_and_resume` with a new replica, and stop that replica."""
     with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as running:
         return raise_and_resume(running, highest, reason)
+
+
+@contextmanager
+def operator_with_backup() -> Iterator[Operator]:
+    """Run a replica, and yield an operator whose commands also reach the backup service."""
+    with operator_of_new_replica(CLUSTER) as operator:
+        operator.kube.add_pod("etcd-backup", urlsplit(BACKUP_URL).port)
+        yield operator
 
 
 def lose_volumes(deployment: Deployment, *members: int) -> None:
@@ -204,6 +225,34 @@ def make_manual_request(deployment: Deployment, kind: RequestKind, **arguments: 
     with kubernetes.lock:
         request = ManualRequest(f"request-{time.monotonic()}", kind, **arguments)
         kubernetes.record, kubernetes.version = replace(kubernetes.record, request=request), kubernetes.version + 1
+
+
+def restore(deployment: Deployment, kind: RequestKind = RequestKind.CONTINUE, **arguments: object) -> None:
+    """Do what `ha-counter restore` does. By default, that is `restore latest`."""
+    make_manual_request(deployment, kind, **arguments)
+    wait_for_restore(deployment)
+
+
+def wait_for_restore(deployment: Deployment) -> None:
+    wait_until(lambda: deployment.kubernetes.record.open_request is None, "the restore is done", timeout=2 * TIMEOUT)
+
+
+def export() -> bytes:
+    """Return the file that `ha-counter export` writes."""
+    name = json.loads(web.call(f"{BACKUP_URL}/exports", TIMEOUT, None, b""))["name"]
+    return web.call(f"{BACKUP_URL}/files/{name}", TIMEOUT)
+
+
+def upload(file: bytes) -> str:
+    """Upload a file, as `ha-counter restore --file` does, and return the snapshot's name."""
+
+    def has_loaded() -> bool:
+        with suppress(web.WebError):
+            return bool(web.call(f"{BACKUP_URL}/snapshots", TIMEOUT))
+        return False
+
+    wait_until(has_loaded, "backup has read its volume")
+    return json.loads(web.response_body(Request(f"{BACKUP_URL}/files", file, method="PUT"), TIMEOUT))["name"]
 
 
 def wait_until_healthy(deployment: Deployment) -> float:
