@@ -37,6 +37,7 @@ class InMemoryKube(Kube):
         self.cuts_off_after = ""  # applying this object stores it, but then raises ConnectionError
         self.seconds_between_creations = 1
         self.controllers_write_meanwhile = False  # other managers change every object before it is applied
+        self.without_controller: set[str] = set()  # the objects that are exempt from that
         self.ports: dict[tuple[str, str, int], int] = {}  # namespace, pod and port -> port of this machine
         self._objects: dict[str, Object] = {}
         self._versions = itertools.count(1)
@@ -59,7 +60,8 @@ class InMemoryKube(Kube):
                 self.applied.append(describe(wanted))
             self._check_allowed(wanted)
             before = self._objects.get(describe(wanted))
-            if before and self.controllers_write_meanwhile and not dry_run:
+            is_written = self.controllers_write_meanwhile and describe(wanted) not in self.without_controller
+            if before and is_written and not dry_run:
                 self._store(before)
             live: Object = _merged(before or self._new_fields(wanted), wanted)
             if live == before or dry_run:

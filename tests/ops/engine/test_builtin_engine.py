@@ -31,6 +31,7 @@ def test_unchanged_deployment_stays_the_same(live, up, kube, capsys):
     assert kube.objects() == before
 
     kube.controllers_write_meanwhile = True
+    kube.without_controller = {"ConfigMap ha-counter/counter-clients"}  # each write to it replaces the replicas
     up(live)
     assert len(re.findall(r"(?m)^0 changed, \d+ unchanged$", capsys.readouterr().out)) == 2
 
