@@ -74,12 +74,10 @@ def _with_deployment(*, changes: bool = False) -> Callable[[Callable[..., int | 
 
     def decorate(command: Callable[..., int | None]) -> Callable[..., None]:
         def run(**arguments: Any) -> int | None:  # noqa: ANN401 - each command has its own arguments
-            from cli.deployed import release
             from cli.deployment import find_deployment
 
             flags = click.get_current_context().meta
             deployment = find_deployment(*(flags.get(name, "") for name in ("kubeconfig", "context", "namespace")))
-            release.require_supported(deployment)
             if changes:
                 print(f"in {deployment.location}", file=sys.stderr)
             return command(deployment, **arguments)

@@ -83,7 +83,7 @@ class FakeDeployment(InMemoryKube):
         metadata = {"namespace": NAMESPACE, "name": name, "labels": labels(workload, "any")}
         containers = [{"name": "sidecar", "state": {"running": {}}}, {"name": workload, "state": {state: {}}}]
         status = {"conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": containers}
-        variables = [{"name": name, "value": value} for name, value in {"LOOPBACK_PORT": "8083", **(env or {})}.items()]
+        variables = [{"name": name, "value": value} for name, value in (env or {}).items()]
         spec = {"containers": [{"name": workload, "env": variables}]}
         self.put({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": status})
         self.ports |= {(NAMESPACE, name, port): local_port for port in (8080, 8083)}
