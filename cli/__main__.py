@@ -1,20 +1,27 @@
-"""The `ha-counter` command line. Each command imports its implementation lazily, so that `--help` is fast."""
+"""The `ha-counter` command line. The commands' implementations are imported lazily, so that `--help` is fast."""
 
 import sys
 from collections.abc import Callable
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, BinaryIO
+from typing import Any, BinaryIO
 
 import click
 
 from cli import run as run_defaults
 from cli.token import print_token
 from tools.errors import exit_code
-
-if TYPE_CHECKING:
-    from cli.deployment import Deployment
-
+lazy from cli.counters import delete, delete_with_prefix, print_counters
+lazy from cli.deployment import Deployment, find_deployment
+lazy from cli.highest_numbers import HighestNumbers, parse_name, parse_number
+lazy from cli.hold import hold, resume
+lazy from cli.move_member import move
+lazy from cli.raise_counters import print_changes, raise_counters, read_file
+lazy from cli.replace_member import replace
+lazy from cli.restore import Choice, restore
+lazy from cli.run.supervisor import run
+lazy from cli.snapshots import export, print_list, take
+lazy from cli.status import print_status
 
 _yes = click.option("--yes", "-y", is_flag=True, help="Skip the confirmation prompt.")
 _output = click.option(
@@ -73,16 +80,14 @@ def _with_deployment(*, changes: bool = False) -> Callable[[Callable[..., int | 
     """
 
     def decorate(command: Callable[..., int | None]) -> Callable[..., None]:
-        def run(**arguments: Any) -> int | None:  # noqa: ANN401 - each command has its own arguments
-            from cli.deployment import find_deployment
-
+        def call(**arguments: Any) -> int | None:  # noqa: ANN401 - each command has its own arguments
             flags = click.get_current_context().meta
             deployment = find_deployment(*(flags.get(name, "") for name in ("kubeconfig", "context", "namespace")))
             if changes:
                 print(f"in {deployment.location}", file=sys.stderr)
             return command(deployment, **arguments)
 
-        return _kubectl_flags(wraps(command)(lambda **arguments: sys.exit(exit_code(lambda: run(**arguments)))))
+        return _kubectl_flags(wraps(command)(lambda **arguments: sys.exit(exit_code(lambda: call(**arguments)))))
 
     return decorate
 
@@ -132,10 +137,8 @@ def main() -> None:
 @main.command(epilog="Example: ha-counter status --output json")
 @_output
 @_with_deployment()
-def status(deployment: Deployment, output_format: str) -> int:
+def status_command(deployment: Deployment, output_format: str) -> int:
     """Show the count, any problems, and each component's state. Exits with 1 if there is a problem."""
-    from cli.status import print_status
-
     return print_status(deployment, output_format)
 
 
@@ -143,10 +146,8 @@ def status(deployment: Deployment, output_format: str) -> int:
 @click.argument("prefix", default="")
 @_output
 @_with_deployment()
-def counters(deployment: Deployment, prefix: str, output_format: str) -> None:
+def counters_command(deployment: Deployment, prefix: str, output_format: str) -> None:
     """List the counters' names and totals. With PREFIX, list only the counters whose names begin with PREFIX."""
-    from cli.counters import print_counters
-
     print_counters(deployment, prefix, output_format)
 
 
@@ -155,17 +156,15 @@ def counters(deployment: Deployment, prefix: str, output_format: str) -> None:
 @click.option("--prefix", "is_prefix", is_flag=True, help="Delete all counters whose names begin with NAME.")
 @_yes
 @_with_deployment(changes=True)
-def delete(deployment: Deployment, name: str, is_prefix: bool, yes: bool) -> None:
+def delete_command(deployment: Deployment, name: str, is_prefix: bool, yes: bool) -> None:
     """Delete a counter. Shows the counter's total, and asks for confirmation first."""
-    from cli.counters import delete, delete_with_prefix
-
     if is_prefix:
         delete_with_prefix(deployment, name.strip(), yes)
     else:
         delete(deployment, name.strip(), yes)
 
 
-@main.command("raise", epilog="Example: ha-counter raise invoices-2026 449")
+@main.command(epilog="Example: ha-counter raise invoices-2026 449")
 @click.argument("name", required=False)
 @click.argument("number", required=False)
 @click.option(
@@ -177,7 +176,7 @@ def delete(deployment: Deployment, name: str, is_prefix: bool, yes: bool) -> Non
 @click.option("--dry-run", "is_dry_run", is_flag=True, help="Print every change, but change nothing.")
 @_yes
 @_with_deployment(changes=True)
-def raise_(
+def raise_command(
     deployment: Deployment, name: str | None, number: str | None, file: str | None, is_dry_run: bool, yes: bool
 ) -> None:
     """Raise counters to the highest numbers that you have stored. Shows the changes, and asks for confirmation.
@@ -185,9 +184,6 @@ def raise_(
     The counter NAME then continues with NUMBER + 1. A counter that is high enough does not change, so you can repeat
     the command, even while clients count.
     """
-    from cli.highest_numbers import HighestNumbers, parse_name, parse_number
-    from cli.raise_counters import print_changes, raise_counters, read_file
-
     if file == "-" and not (yes or is_dry_run):
         raise click.UsageError("--file - needs --yes or --dry-run, because standard input can't also answer the prompt")
     if file is not None and name is None:
@@ -204,39 +200,31 @@ def raise_(
 
 @main.command(epilog="Example: ha-counter hold --namespace orders")
 @_with_deployment(changes=True)
-def hold(deployment: Deployment) -> None:
+def hold_command(deployment: Deployment) -> None:
     """Put counting on hold. When the command returns, increments get 503 until you run `resume`."""
-    from cli.hold import hold
-
     hold(deployment)
 
 
 @main.command(epilog="Example: ha-counter resume --namespace orders")
 @_yes
 @_with_deployment(changes=True)
-def resume(deployment: Deployment, yes: bool) -> None:
+def resume_command(deployment: Deployment, yes: bool) -> None:
     """Resume counting after a hold. Shows the first totals, and asks whether you have raised the counters."""
-    from cli.hold import resume
-
     resume(deployment, yes)
 
 
 @main.command(epilog="Example: ha-counter snapshot --namespace orders")
 @_with_deployment(changes=True)
-def snapshot(deployment: Deployment) -> None:
+def snapshot_command(deployment: Deployment) -> None:
     """Take a snapshot of the data now."""
-    from cli.snapshots import take
-
     take(deployment)
 
 
 @main.command(epilog="Example: ha-counter snapshots --output json")
 @_output
 @_with_deployment()
-def snapshots(deployment: Deployment, output_format: str) -> None:
+def snapshots_command(deployment: Deployment, output_format: str) -> None:
     """List the snapshots that you can restore."""
-    from cli.snapshots import print_list
-
     print_list(deployment, output_format)
 
 
@@ -245,13 +233,11 @@ def snapshots(deployment: Deployment, output_format: str) -> None:
 @click.option("--snapshot", metavar="NAME", default="latest", show_default=True, help="The snapshot to export.")
 @click.option("--yes", "-y", is_flag=True, help="Overwrite the file if it exists.")
 @_with_deployment()
-def export(deployment: Deployment, file: str, snapshot: str, yes: bool) -> None:
+def export_command(deployment: Deployment, file: str, snapshot: str, yes: bool) -> None:
     """Export the data to a file.
 
     You can restore the file to this deployment or to another one. If FILE is -, write to standard output.
     """
-    from cli.snapshots import export
-
     export(deployment, snapshot, file, yes)
 
 
@@ -267,7 +253,7 @@ def export(deployment: Deployment, file: str, snapshot: str, yes: bool) -> None:
 )
 @_yes
 @_with_deployment(changes=True)
-def restore(
+def restore_command(
     deployment: Deployment, snapshot: str, file: BinaryIO | None, empty: bool, count: str | None, yes: bool
 ) -> None:
     """Restore the data from a snapshot or a file. Shows how the counters will change, and asks for confirmation.
@@ -275,8 +261,6 @@ def restore(
     SNAPSHOT is a snapshot's name, or `latest` for the newest available data. If you pass none of SNAPSHOT, --file and
     --empty, the command waits for a restore that is already in progress.
     """
-    from cli.restore import Choice, restore
-
     restore(deployment, Choice(snapshot, file, empty, count), yes)
 
 
@@ -284,13 +268,11 @@ def restore(
 @_member
 @_yes
 @_with_deployment(changes=True)
-def replace_member(deployment: Deployment, member: int, yes: bool) -> None:
+def replace_member_command(deployment: Deployment, member: int, yes: bool) -> None:
     """Replace an etcd member that is permanently lost, or needs another volume.
 
     N is the member's number, such as 1 for the pod etcd-1. Asks for confirmation first.
     """
-    from cli.replace_member import replace
-
     replace(deployment, member, yes)
 
 
@@ -298,18 +280,16 @@ def replace_member(deployment: Deployment, member: int, yes: bool) -> None:
 @_member
 @_yes
 @_with_deployment(changes=True)
-def move_member(deployment: Deployment, member: int, yes: bool) -> None:
+def move_member_command(deployment: Deployment, member: int, yes: bool) -> None:
     """Move an etcd member to the best zone and node.
 
     N is the member's number, such as 1 for the pod etcd-1. Asks for confirmation first.
     """
-    from cli.move_member import move
-
     move(deployment, member, yes)
 
 
 @main.command()
-def token() -> None:
+def token_command() -> None:
     """Generate a token for a client. Prints the token, and the hash to add to the client's `tokens` in the config."""
     print_token()
 
@@ -324,10 +304,8 @@ def token() -> None:
     show_default=True,
     help="Folder for etcd's data and the logs.",
 )
-def run(port: str, data: Path) -> None:
+def run_command(port: str, data: Path) -> None:
     """Run the counter on this machine, without Kubernetes. Ctrl-C stops it, and the next run resumes the count."""
-    from cli.run.supervisor import run
-
     sys.exit(exit_code(lambda: run(port, data)))
 
 

@@ -4,6 +4,8 @@ import math
 import re
 from decimal import Decimal
 
+lazy from kubernetes.utils import quantity as kubernetes_quantity  # the import takes a second
+
 
 def is_quantity(text: str) -> bool:
     """Return whether the API server accepts a quantity. The parser also accepts "1K", "1_000" and "Infinity"."""
@@ -12,8 +14,6 @@ def is_quantity(text: str) -> bool:
 
 def parse_quantity(quantity: str) -> Decimal:
     """Read a Kubernetes quantity: "500m" is 0.5, "1Ki" is 1024. Raises ValueError if it is invalid."""
-    from kubernetes.utils import quantity as kubernetes_quantity  # imported lazily, because it takes a second
-
     return Decimal(kubernetes_quantity.parse_quantity(quantity))
 
 

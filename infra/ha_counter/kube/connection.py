@@ -17,6 +17,8 @@ import urllib3
 import websocket
 from requests.utils import get_environ_proxies
 from urllib3.contrib.socks import SOCKSProxyManager
+lazy from kubernetes.client import Configuration  # the import takes a second
+lazy from kubernetes.config.kube_config import KubeConfigLoader
 
 from ha_counter.errors import CommandError
 from ha_counter.kube.credential_plugin import CredentialPlugin
@@ -140,9 +142,6 @@ class Connection:
 
 def _load_client_config(context: Context, server: str, user: Fields) -> Any:  # noqa: ANN401 - the client has no types
     """Return the Python client's configuration, with the user's token and the files of all certificates."""
-    from kubernetes.client import Configuration  # imported lazily, because it takes a second
-    from kubernetes.config.kube_config import KubeConfigLoader
-
     user = {key: value for key, value in user.items() if key != "exec"}
     only_context = {
         "contexts": [{"name": "only", "context": {"cluster": "only", "user": "only"}}],
