@@ -4,7 +4,7 @@ import json
 import math
 from collections.abc import Sequence
 from functools import partial
-from itertools import groupby
+from itertools import batched, groupby
 from typing import Any
 
 from cli.deployed.losses import describe_with_prefix, format_name, format_total
@@ -86,14 +86,14 @@ def delete_with_prefix(deployment: Deployment, prefix: str, yes: bool) -> None:
     deleted, used_before = 0, _quota_share(_member_status(deployment))
     max_share = max(_MAX_QUOTA_SHARE, used_before + _USABLE_FREE_SHARE * (1 - used_before))
     with Steps([deleting]).shown() as steps, steps.step(deleting) as report:
-        for first in range(0, len(names), _BATCH_SIZE):
+        for batch in batched(names, _BATCH_SIZE, strict=False):
             progress = f"{deleted:,} of {len(names):,}"
             if not _may_delete_more(deployment, max_share):
                 report(f"{progress}, waiting up to ten minutes for etcd to free their space")
                 description = f"free space in etcd's database. {progress} counters are deleted. Run the command again"
                 wait_for(description, partial(_may_delete_more, deployment, max_share), _COMPACTION_TIMEOUT)
             report(progress)
-            deleted += _delete_batch(deployment, names[first : first + _BATCH_SIZE])
+            deleted += _delete_batch(deployment, batch)
     print(f"deleted the counters with the prefix {prefix!r} in {deployment.location}: {deleted:,} in all")
 
 

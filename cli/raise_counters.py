@@ -6,6 +6,7 @@ A replica raises them, because a compare-and-swap with etcdctl would starve whil
 import sys
 from collections import defaultdict
 from collections.abc import Mapping
+from itertools import batched
 from pathlib import Path
 
 from cli.deployed import replicas
@@ -71,16 +72,19 @@ def _raise_in_batches(deployment: Deployment, plan: Plan) -> tuple[list[str], di
     names = [name for name in numbers if name in plan.jumps]
     raised: list[str] = []
     failures: dict[str, str] = {}
+    answered = 0
     try:
         with Steps([title]).shown() as steps, steps.step(title) as report:
-            for first in range(0, len(names), _BATCH_SIZE):
-                report(f"{first:,} of {len(names):,}")
-                batch = {name: numbers[name] for name in names[first : first + _BATCH_SIZE]}
-                answer = replicas.raise_totals(deployment.kube, deployment.namespace, batch)
+            for batch in batched(names, _BATCH_SIZE, strict=False):
+                report(f"{answered:,} of {len(names):,}")
+                answer = replicas.raise_totals(
+                    deployment.kube, deployment.namespace, {name: numbers[name] for name in batch}
+                )
+                answered += len(batch)
                 raised += answer["raised"]
                 failures |= answer["failures"]
     except CommandError as error:
-        failures |= dict.fromkeys(names[first:], str(error))
+        failures |= dict.fromkeys(names[answered:], str(error))
     finally:  # also after Ctrl-C
         if raised:
             _print_result("\n".join(_describe_raised(name, plan) for name in raised))

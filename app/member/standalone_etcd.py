@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
-from itertools import islice
+from itertools import batched
 from pathlib import Path
 from typing import Any
 
@@ -112,9 +112,8 @@ class StandaloneEtcd:
 
     def put_all(self, pairs: Iterable[tuple[str, str]]) -> None:
         """Write any number of keys, in as many transactions as they need."""
-        remaining = iter(pairs)
-        while batch := dict(islice(remaining, _MAX_OPERATIONS)):
-            self.write(batch)
+        for batch in batched(pairs, _MAX_OPERATIONS, strict=False):
+            self.write(dict(batch))
 
     def replay_journal(self, lines: Iterable[bytes]) -> int:
         """Apply all changes of a journal. Returns its last revision, or 0 if it is empty."""

@@ -13,7 +13,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from itertools import pairwise
+from itertools import batched, pairwise
 
 from aetcd.rpc import RangeRequest, TxnRequest
 
@@ -86,9 +86,7 @@ def delete_old_results(cluster: Cluster, retention: float, capacity: int, wait: 
 
 def _delete_in_slice(cluster: Cluster, start: bytes, end: bytes, max_revision: int, max_deletions: int) -> None:
     old = cluster.read(RangeRequest(key=start, range_end=end, keys_only=True, max_mod_revision=max_revision)).kvs
-    remaining = old[:max_deletions]
-    while remaining:
-        chunk, remaining = remaining[:MAX_OPERATIONS], remaining[MAX_OPERATIONS:]
+    for chunk in batched(old[:max_deletions], MAX_OPERATIONS, strict=False):
         # Another replica may have deleted a result meanwhile, and its key may have been counted again.
         compare = [unchanged(pair.key, pair.mod_revision) for pair in chunk]
         cluster.transact(TxnRequest(compare=compare, success=[delete(pair.key) for pair in chunk]))

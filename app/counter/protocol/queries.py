@@ -8,7 +8,7 @@ Reads need not check for a recovery in progress, because a replica can register 
 """
 
 from collections.abc import Collection, Mapping, Sequence
-from itertools import chain, islice
+from itertools import batched, chain, islice
 from typing import NamedTuple
 
 from aetcd.rpc import RangeRequest, RequestOp, TxnRequest, TxnResponse
@@ -48,9 +48,7 @@ def page_query(prefix: str, after: str, limit: int) -> TotalsQuery:
 def read_totals(state: EpochState, receipt: str, queries: Collection[TotalsQuery]) -> TotalsByQuery:
     """Return the totals for all queries. Raises ReceiptLostError and EtcdError."""
     totals: dict[TotalsQuery, Mapping[str, int | None]] = {}
-    remaining = list(queries)
-    while remaining:
-        chunk, remaining = remaining[:MAX_OPERATIONS], remaining[MAX_OPERATIONS:]
+    for chunk in batched(queries, MAX_OPERATIONS, strict=False):
         response = _read_ranges(state, receipt, chunk)
         for query, part in zip(chunk, response.responses, strict=True):
             current_totals = {keys.counter_name(pair.key): total_in(pair) for pair in part.response_range.kvs}
@@ -88,9 +86,7 @@ def _narrowed(query: TotalsQuery, state: EpochState) -> TotalsQuery:
 def read_known_keys(state: EpochState, receipt: str, result_keys: Collection[bytes]) -> set[bytes]:
     """Return the result keys that exist in etcd. Raises ReceiptLostError and EtcdError."""
     known_keys: set[bytes] = set()
-    remaining = list(result_keys)
-    while remaining:
-        chunk, remaining = remaining[:MAX_OPERATIONS], remaining[MAX_OPERATIONS:]
+    for chunk in batched(result_keys, MAX_OPERATIONS, strict=False):
         response = _read(state, receipt, [get(key) for key in chunk])
         known_keys.update(pair.key for part in response.responses for pair in part.response_range.kvs)
     return known_keys
