@@ -44,6 +44,9 @@ _HASH_BYTES = 15
 
 _MAX_DIGITS = 1000  # the longest valid total; by default, Python parses at most 4300 digits
 
+# The command with which an operator runs etcdctl on Kubernetes.
+ETCDCTL_IN_POD = "kubectl exec etcd-0 -- etcdctl"
+
 # The result of an increment whose value is unknown.
 UNKNOWN_RESULT = b"?"
 
@@ -81,10 +84,10 @@ def first_number(value: bytes) -> int:
     return parse_total(value.lstrip().partition(b" ")[0]) or 0
 
 
-def repair_hint(name: str) -> str:
+def repair_hint(name: str, etcdctl: str = ETCDCTL_IN_POD) -> str:
     """Return the sentence that tells operators how to repair a counter whose total is invalid."""
     key = total_key(name).decode()
-    return f"etcd's key {key} must be a whole number: run `kubectl exec etcd-0 -- etcdctl put {key} N` to set it to N."
+    return f"etcd's key {key} must be a whole number: run `{etcdctl} put {key} N` to set it to N."
 
 
 def epoch_in(value: bytes) -> Epoch:

@@ -49,17 +49,9 @@ def of_members(members: Sequence[MemberStatus], log_folder: str = "") -> Iterato
         yield f"{names} {verb} catching up: {len(members) - len(not_voting)} of {len(members)} members vote."
 
 
-def of_counters(invalid_totals: Collection[str], local_member: str = "") -> Iterator[str]:
-    """Explain how to repair invalid totals, for at most three counters.
-
-    `local_member` is a member's HOST:PORT under `ha-counter run`, and empty on Kubernetes.
-    """
-    for hint in map(repair_hint, sorted(invalid_totals)[:3]):
-        yield (
-            hint.replace("kubectl exec etcd-0 -- etcdctl", f"etcdctl --endpoints={local_member}")
-            if local_member
-            else hint
-        )
+def of_counters(invalid_totals: Collection[str], etcdctl: str) -> Iterator[str]:
+    """Explain how to repair invalid totals, for at most three counters. `etcdctl` is the command that runs etcdctl."""
+    return (repair_hint(name, etcdctl) for name in sorted(invalid_totals)[:3])
 
 
 def of_room(used_share: float) -> Iterator[str]:

@@ -20,6 +20,7 @@ from counter.settings import Settings
 from counter.status import problems
 from counter.status.history import History
 from counter.status.members import member_statuses
+from etcd.keys import ETCDCTL_IN_POD
 from etcd.member import MemberClient
 from service import web
 from service.advice import add_flags
@@ -82,7 +83,8 @@ class StatusReader:
         certificates = {owner: _result_before(deadline, future) for owner, future in certificate_futures.items()}
         certificates |= {"the controller": _deadlines_in(controller), "the backup service": _deadlines_in(backup)}
         log_folder = self._settings.log_folder
-        local_member = "{0.host}:{0.port}".format(self._settings.etcd_endpoints[0]) if log_folder else ""
+        endpoint = self._settings.etcd_endpoints[0]
+        etcdctl = f"etcdctl --endpoints={endpoint.host}:{endpoint.port}" if log_folder else ETCDCTL_IN_POD
         hold = self._replica.hold
         troubles = [
             *([hold.advice()] if hold else ()),
@@ -91,7 +93,7 @@ class StatusReader:
                 can_count=self._replica.can_count, has_read_count=totals is not None, log_folder=log_folder
             ),
             *problems.of_members(members, log_folder),
-            *problems.of_counters(self._replica.epoch_state.invalid_totals, local_member),
+            *problems.of_counters(self._replica.epoch_state.invalid_totals, etcdctl),
             *problems.of_room(self._replica.room.used_share),
             *problems.of_controller(controller),
             *(problems.of_backup(backup) if backup_url else ()),
