@@ -77,7 +77,7 @@ def test_list_of_escaped_names_is_read(encoding):
 @pytest.mark.parametrize(
     ("content", "highest"),
     [
-        ("Seria;Najwyższy numer\r\nRE;1207\r\n".encode("cp1250"), {"RE": 1207}),
+        ("Seria;Najwyższy nr\r\nRE;1207\r\n".encode("cp1250"), {"RE": 1207}),
         (b"R~2f~26~2f~1,45", {"R~2f~26~2f~1": 45}),
     ],
 )
