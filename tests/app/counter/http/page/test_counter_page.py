@@ -17,7 +17,6 @@ const field = { addEventListener() {}, validity: { valid: true } };
 const lost = () => { throw TypeError("lost"); };
 const error = (status, body) => () => new Response(body, { status });
 const increments = [];
-globalThis.crypto ??= require("node:crypto").webcrypto; // Node.js 18 has it there
 Object.assign(globalThis, {
   addEventListener() {},
   setTimeout: setImmediate,
