@@ -48,6 +48,14 @@ for (const timeStamp of times) {
 done();
 """
 
+# A script that returns the texts of the elements that have a filled dot.
+HEALTHY_DOTS = """
+return [...document.querySelectorAll("body *")].filter((element) => {
+  const { content, display, visibility, backgroundColor } = getComputedStyle(element, "::before");
+  return content !== "none" && display !== "none" && visibility === "visible" && backgroundColor !== "rgba(0, 0, 0, 0)";
+}).map((element) => element.innerText);
+"""
+
 
 @dataclass
 class Gateway:
@@ -56,6 +64,7 @@ class Gateway:
     Attributes:
         token: The token for requests that have none, so that most tests need not enter one.
         failing: The paths that get 502.
+        stalled: The paths whose requests wait until the test removes the path.
         changes: For each path, the fields to replace in its JSON response.
         requests: The path and the response's status of each request so far.
     """
@@ -63,11 +72,13 @@ class Gateway:
     url: str = ""
     token: str | None = "admin-token"
     failing: set[str] = field(default_factory=set)
+    stalled: set[str] = field(default_factory=set)
     changes: dict[str, dict] = field(default_factory=dict)
     requests: list[tuple[str, int]] = field(default_factory=list)
 
     def forward(self, port, method, target, headers):
         path = target.partition("?")[0]
+        wait_for("the end of the stall", lambda: path not in self.stalled)
         if path in self.failing:
             self.requests.append((path, 502))
             return response(502, b"Bad Gateway")
@@ -125,6 +136,7 @@ def gateway(run):
         gateway.url = f"http://127.0.0.1:{server.server_port}"
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
         yield gateway
+        gateway.stalled.clear()
         server.shutdown()
 
 
@@ -164,6 +176,15 @@ def is_marked_old(page):
     return "Not up to date" in texts(page, "main")[0]
 
 
+def healthy_dots(page):
+    return page.driver.execute_script(HEALTHY_DOTS)
+
+
+def etcdctl(programs, folder, *arguments):
+    endpoint = f"127.0.0.1:{int((folder / 'first-port').read_text())}"
+    subprocess.run([programs / "etcdctl", f"--endpoints={endpoint}", *arguments], check=True)
+
+
 @contextmanager
 def hanging(run, *names):
     processes = [int(run.process_of(name)) for name in names]
@@ -179,11 +200,10 @@ def hanging(run, *names):
 @contextmanager
 def on_hold(programs, folder, count_epoch):
     """Put counting on hold during the block. Use etcdctl, because `ha-counter hold` needs Kubernetes."""
-    etcdctl = [programs / "etcdctl", f"--endpoints=127.0.0.1:{int((folder / 'first-port').read_text())}"]
 
     def decide(value):
-        subprocess.run([*etcdctl, "put", "resumed", value], check=True)
-        subprocess.run([*etcdctl, "del", "--prefix", "w/"], check=True)
+        etcdctl(programs, folder, "put", "resumed", value)
+        etcdctl(programs, folder, "del", "--prefix", "w/")
 
     decide(f"1700000000 {count_epoch} manual")
     try:
@@ -274,6 +294,28 @@ def test_invalid_name_shows_the_rule(page, gateway, name):
     assert (page["count-name"], page.count()) == (name, -1)
 
 
+@pytest.mark.parametrize("name", ["a%0Ab", "%0D"])
+def test_name_with_line_break_is_not_counted(page, gateway, name):
+    """Both the name field and the request's URL would drop the line break."""
+    page.driver.get(f"{gateway.url}/#{name}")
+    page.button().click()
+    assert wait_for("the message", lambda: page["message"]) == "Not counted: the name is invalid."
+    assert "1 to 100 ASCII letters" in page["note"]
+
+
+def test_name_of_element_does_not_scroll_page(page, gateway):
+    def total_is_in_view():
+        return page.driver.execute_script("return document.getElementById('count').getBoundingClientRect().top > 0")
+
+    page.emulate_screen(size=(375, 400))
+    page.driver.get(f"{gateway.url}/#journal")
+    wait_for("the total", lambda: page.count() == 0)
+    assert total_is_in_view()
+    for name in page.driver.execute_script("return [...document.querySelectorAll('[id]')].map(({ id }) => id)"):
+        page.driver.get(f"{gateway.url}/#{name}")
+        assert total_is_in_view(), name
+
+
 def test_title_has_the_name(page, gateway):
     open_counter(page, gateway, "orders")
     assert page.driver.title == "orders · ha-counter"
@@ -292,6 +334,75 @@ def test_ignored_click_does_not_delay_the_next(page, gateway):
     page.driver.get(f"{gateway.url}/#steady")
     page.driver.execute_async_script(f"(async () => {{ {CLICK_AT} }})()", [0, 300, 500, 999])
     assert page["message"] == "Yours is 2."
+
+
+def test_button_is_busy_until_click_is_answered(page, gateway):
+    def button():
+        return page.button().text, page.button().get_attribute("aria-disabled")
+
+    gateway.stalled.add("/increment/waiting")
+    page.driver.get(f"{gateway.url}/#waiting")
+    page.button().click()
+    open_counter(page, gateway, "orders")
+    assert button() == ("Counting…", "true")
+    assert page.violations() == []
+    gateway.stalled.clear()
+    wait_for("the value", lambda: page["message"] == "For waiting: Yours is 1.")
+    assert button() == ("Count one", "false")
+
+
+def test_click_on_invalid_total_shows_the_repair(programs, folder, page, gateway):
+    etcdctl(programs, folder, "put", "n/typo", "12x")
+    try:
+        page.driver.get(f"{gateway.url}/#typo")
+        page.button().click()
+        wait_for("the reason", lambda: re.search("was refused: .*etcdctl put", page["message"]))
+        assert page.button().text == "Count one"
+    finally:
+        etcdctl(programs, folder, "put", "n/typo", "12")
+
+
+def test_retried_click_shows_last_response(page, gateway):
+    gateway.failing.add("/increment/retried")
+    page.driver.get(f"{gateway.url}/#retried")
+    page.button().click()
+    assert re.fullmatch("Retrying.*error 502", wait_for("the message", lambda: page["message"]))
+
+
+def test_state_gets_old_together_with_total(page, gateway):
+    page.driver.get(gateway.url)
+    wait_for("a live state", lambda: page["state"] == browser.HEALTHY and page.count() == 0)
+    gateway.stalled.add("/status")
+    wait_for("the total's mark", lambda: page["note"])
+    assert page["state"] != browser.HEALTHY
+    assert "Not up to date" in texts(page, "figure")[0]
+    assert healthy_dots(page) == []
+    gateway.stalled.clear()
+    wait_for("a live state", lambda: page["state"] == browser.HEALTHY and not is_marked_old(page))
+
+
+def test_slow_total_does_not_delay_the_state(page, gateway):
+    gateway.stalled.add("/fetch/orders")
+    page.driver.get(f"{gateway.url}/#orders")
+    wait_for("the timeout", lambda: page["note"] == "The total can't be read.")
+    assert gateway.calls_to("/status") > 1
+
+
+def test_unread_state_has_no_healthy_dot(page, gateway):
+    gateway.stalled.add("/status")
+    page.driver.get(gateway.url)
+    assert healthy_dots(page) == []
+    gateway.stalled.clear()
+    wait_for("the dots", lambda: healthy_dots(page) == [browser.HEALTHY, "etcd-0", "etcd-1", "etcd-2"])
+
+
+def test_last_known_state_stays_readable(page, gateway):
+    open_counter(page, gateway, "orders")
+    gateway.failing.add("/status")
+    wait_for("the outage", lambda: page["state"].startswith("The counter does not answer.") and page["note"])
+    for dark in (False, True):
+        page.emulate_screen(dark=dark)
+        assert page.violations() == []
 
 
 def test_typing_during_outage_throws_no_error(page, gateway):
@@ -342,6 +453,7 @@ def test_lost_quorum_marks_total_and_lists_problems(run, page, gateway):
         wait_for("the mark", lambda: is_marked_old(page))
         state = wait_for("both problems", lambda: re.fullmatch(r"(?s)This replica can't.*etcd-2 did.*", page["state"]))
         assert (len(re.split("\n+", state[0])), re.findall("`|kubectl", state[0])) == (2, [])
+        wait_for("no healthy dot", lambda: healthy_dots(page) == [])
         assert page.violations() == []
         page.driver.back()
         wait_for("the other name", lambda: page["count-name"] == "invoices")

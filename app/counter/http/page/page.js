@@ -5,7 +5,7 @@ const INTERVAL = 1000; // ms between polls, and between retries
 const TIMEOUT = 4000; // ms to wait for a response
 const CHART_PERIOD = 300; // seconds of history that the chart shows
 const DOUBLE_CLICK_INTERVAL = 500; // ms after an accepted click during which further clicks are ignored
-const MAX_AGE = 4000; // ms after which a total is marked as old. That allows for one failed poll
+const MAX_AGE = 4000; // ms after which a total or the status is marked as old. That allows for one failed poll
 const MAX_LISTED = 5; // counters that are shown as links
 const PAGE_SIZE = 1000; // the most counters that `/counters` returns
 const LIST_PAUSE_PER_COUNTER = 60; // ms. Long lists cost etcd more, so a full page is read only once a minute
@@ -118,14 +118,17 @@ const describe = (name) => name || "the counter without a name";
 
 function selectCounter(name) {
   if ($("name").value !== name) $("name").value = name; // a write would move the cursor
-  counter = { name, isValid: $("name").validity.valid, total: null, readAt: 0, hasFailed: false };
+  const isValid = $("name").validity.valid && $("name").value === name; // the field drops line breaks
+  counter = { name, isValid, total: null, readAt: 0, isReading: false, hasFailed: false };
   showCounter();
 }
 
 async function readTotal(target, status) {
-  if (!target.isValid) return;
+  if (!target.isValid || target.isReading) return;
+  target.isReading = true;
   const path = withCounter("fetch", target.name);
   const total = status && !target.name ? status.count : (await getJson(path).catch(() => null))?.value;
+  target.isReading = false;
   target.hasFailed = total == null;
   if (!target.hasFailed) Object.assign(target, { total, readAt: Date.now() });
 }
@@ -207,12 +210,13 @@ function showList() {
 
 // The system status
 
-let problems = null; // null until the first poll has ended
+// `problems` is null until the first response. Until then, `readAt` is the time at which the page was loaded.
+const system = { problems: null, readAt: Date.now(), hasFailed: false };
 
 function showStatus({ troubles, rates, pod, node, replicas, members, backup, epoch, controller }) {
-  document.body.classList.remove("unreachable", "limited");
+  document.body.classList.remove("limited");
   $("login").hidden = true;
-  problems = troubles;
+  system.problems = troubles;
   showRates(rates);
   $("replicas").replaceChildren(
     ...replicas.map((replica) => {
@@ -238,29 +242,37 @@ function showStatus({ troubles, rates, pod, node, replicas, members, backup, epo
   setLines("controller", [controller ?? "not known"]);
 }
 
-// Shows why the status request was refused, and shows the token field.
+// If the status request was refused, shows why, and shows the token field.
 function showRefusal() {
   const { unauthorized, forbidden } = auth;
-  if (!unauthorized && !forbidden.has("status")) return; // the token has just been replaced
+  if (!unauthorized && !forbidden.has("status")) return;
   const limitText = "Rates, replicas and members are only shown with a token that may read all counters.";
   const wasHidden = $("login").hidden;
-  document.body.classList.remove("unreachable");
   document.body.classList.add("limited");
   $("login").hidden = false;
   if (wasHidden) $("token").focus();
   setText("refusal", unauthorized?.message ?? `${readRefusal()?.message ?? ""} ${limitText}`.trim());
-  problems = [];
+  system.problems = [];
 }
 
 function showState() {
-  if (!problems) return;
-  const lines = [...problems];
+  const isStatusOld = isOld(system);
+  if (!system.problems && !isStatusOld) return;
+  const isLimited = document.body.classList.contains("limited");
+  const oldText = system.hasFailed
+    ? "The counter does not answer. This page keeps retrying."
+    : "Waiting for the counter to answer…";
+  const lines = isStatusOld ? [oldText] : [...system.problems];
   if (!lines.length && isUnreadable()) lines.push(`The total of ${describe(counter.name)} can't be read.`);
   // Don't claim that all is well. Only Kubernetes knows how many replicas should run, and a replica can't query it.
   let summary = "etcd is healthy, and this replica can count";
-  if (document.body.classList.contains("limited")) summary = auth.unauthorized ? "Token needed" : "Limited view";
+  if (isLimited) summary = auth.unauthorized ? "Token needed" : "Limited view";
   setLines("state", lines.length ? lines : [summary]);
   $("state").classList.toggle("trouble", lines.length > 0);
+  $("state").classList.toggle("healthy", !lines.length && !isLimited);
+  document.body.classList.toggle("old", isStatusOld);
+  const note = `Not up to date: the rate and everything below it were read ${formatTimeSince(system)}.`;
+  setText("status-note", isStatusOld && system.problems ? note : "");
 }
 
 function showRates(rates) {
@@ -285,6 +297,7 @@ function formatAge(seconds) {
 function show() {
   showCounter();
   showList();
+  showRefusal();
   showState();
 }
 
@@ -297,29 +310,31 @@ function pause() {
 }
 
 async function poll() {
-  for (let failures = 0; ; await pause()) {
+  for (; ; await pause()) {
     if (document.hidden) {
       await new Promise((resolve) => document.addEventListener("visibilitychange", resolve, { once: true }));
     }
     try {
       const status = await getJson("status"); // first and alone, so that an unknown token is refused only once
       if (status) showStatus(status);
+      Object.assign(system, { readAt: Date.now(), hasFailed: false });
+      // Don't wait for these reads. They need etcd's quorum, and the status would get old meanwhile.
       readListIfDue(list);
-      await readTotal(counter, status);
-      if (!status) showRefusal();
-      failures = 0;
+      readTotal(counter, status).then(show);
     } catch {
-      // A single failure may come from a replica that has just stopped, and the next poll will reach another replica.
-      if (++failures > 1) {
-        document.body.classList.add("unreachable");
-        problems = ["The counter does not answer. This page keeps retrying."];
-      }
+      system.hasFailed = true;
     }
     show();
   }
 }
 
 // The button. An increment is retried with the same idempotency key until it gets a response, so it counts once.
+
+// The messages of 503 errors that last until an operator acts: a hold, and an invalid total. That may take hours, so a
+// retry would count when nobody waits for the number any more.
+const NEEDS_OPERATOR = /^Counting is on hold.*?\.|etcd's key \S+ must be a whole number.*/;
+
+class TemporaryError extends Error {}
 
 let isCounting = false;
 let lastClick = -Infinity;
@@ -329,15 +344,20 @@ function showClick(name, text) {
   showCounter();
 }
 
+function setCounting(value) {
+  isCounting = value;
+  setText("button", isCounting ? "Counting…" : "Count one");
+  $("button").ariaDisabled = isCounting; // `disabled` would take the keyboard focus away
+}
+
 async function increment(name, key) {
   const response = await send(withCounter("increment", name), { method: "POST", headers: { "Idempotency-Key": key } });
   if (!response.ok) {
-    const { message, outcome } = await response.json();
-    // A hold may last for hours. A retry would then count when nobody waits for the number any more.
-    const [hold] = message?.match(/^Counting is on hold.*?\./) ?? [];
-    if (hold) throw new Refusal(hold);
+    const { message = `error ${response.status}`, outcome } = await response.json().catch(() => ({}));
+    const [reason] = message.match(NEEDS_OPERATOR) ?? [];
+    if (reason) throw new Refusal(reason);
     // A proxy's error has no `outcome`, and is never final. A gateway may respond with 404 while no replica is ready.
-    if (!outcome || response.status >= 500) throw new Error(response.status);
+    if (!outcome || response.status >= 500) throw new TemporaryError(message);
     if (response.status === 409) return "This click may have been counted, but its number is lost.";
     throw new Refusal(message);
   }
@@ -348,17 +368,18 @@ async function increment(name, key) {
 async function submitIncrement(name) {
   const key = crypto.getRandomValues(new Uint32Array(4)).join("-"); // randomUUID needs HTTPS
   let refusalText = "This click was refused";
-  for (isCounting = true; isCounting; ) {
+  for (setCounting(true); isCounting; ) {
     try {
       showClick(name, await increment(name, key));
-      isCounting = false;
+      setCounting(false);
     } catch (error) {
       if (error instanceof Refusal) {
         showClick(name, `${refusalText}: ${error.message}`);
-        isCounting = false;
+        setCounting(false);
       } else {
         refusalText = "This click may have been counted, but its retry was refused";
-        showClick(name, "No response yet. Retrying. The click will be counted only once.");
+        const cause = error instanceof TemporaryError ? `Last response: ${error.message}` : "No response yet.";
+        showClick(name, `Retrying. The click will be counted only once. ${cause}`);
         await sleep(INTERVAL);
       }
     }
@@ -374,5 +395,5 @@ document.querySelector("form").addEventListener("submit", (event) => {
 });
 
 selectFromUrl();
-setInterval(show, INTERVAL); // totals also get old while a poll waits for its response
+setInterval(show, INTERVAL); // data also get old while a poll waits for its response
 poll();
