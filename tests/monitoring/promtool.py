@@ -33,6 +33,15 @@ def promtool_errors(*arguments: str) -> str:
     return result.stdout or "promtool failed without output" if result.returncode != 0 else ""
 
 
+def scraped_twice(input_series: list[dict[str, str]]) -> list[dict[str, str]]:
+    """Return promtool's series as two jobs would scrape them. Jobs may also differ in other labels of a target."""
+    return [
+        entry | {"series": entry["series"].replace("{", "{" + labels, 1)}
+        for labels in ('job="a", instance="a", ', 'job="b", instance="b", container="b", ')
+        for entry in input_series
+    ]
+
+
 def alert_errors(metrics: str, reason: str, folder: Path) -> str:
     """Check that an Offsite alert fires with `reason` after five minutes of these metrics. Return promtool's errors."""
     series = [

@@ -12,7 +12,7 @@ from ha_counter.resources.shared import labels
 from tests.docs.pages import ROOT, blocks
 from tests.infra.configs import config_run
 from tests.monitoring.files import DASHBOARD, needs_promtool
-from tests.monitoring.promtool import RULES, promtool_errors
+from tests.monitoring.promtool import RULES, promtool_errors, scraped_twice
 
 PAGE = ROOT / "docs" / "monitoring.md"
 
@@ -46,8 +46,8 @@ GAUGES = {
 COUNTERS = {
     "counter_batch_increments_count": 5,
     "counter_batch_increments_sum": 10,
-    "counter_doubts_resolved_total": 0,
-    "counter_doubts_total": 0,
+    "counter_doubts_resolved_total": 1,
+    "counter_doubts_total": 1,
     'counter_http_request_duration_seconds_bucket route="/increment" le="0.25"': 10,
     'counter_http_request_duration_seconds_bucket route="/increment" le="+Inf"': 10,
     'counter_http_requests_total route="/increment" code="200"': 10,
@@ -126,11 +126,8 @@ def grafana_query(query, cluster):
     return Template(query["expr"]).substitute(__rate_interval=f"{4 * step}s", cluster=cluster, namespace="ha-counter")
 
 
-def empty_queries(target, scrape_interval, folder, cluster=""):
-    """Return promtool's complaints about queries that have no data. `scrape_interval` is in seconds.
-
-    `cluster` is the value of the dashboard's variable. Grafana leaves it empty if no metric has that label.
-    """
+def healthy_series(target, scrape_interval):
+    """Return promtool's series for a target with these labels. `scrape_interval` is in seconds."""
     target_labels = [f'{name}="{value}"' for name, value in target.items() if not name.startswith("__")]
     scrapes = max(QUERY_TIMES) // scrape_interval
     values = {metric: f"{value}x{scrapes}" for metric, value in GAUGES.items()}
@@ -139,13 +136,28 @@ def empty_queries(target, scrape_interval, folder, cluster=""):
     for metric, text in values.items():
         name, *own_labels = metric.split()
         series.append({"series": f"{name}{{{', '.join(own_labels + target_labels)}}}", "values": text})
-    queries = [query for panel in json.loads(DASHBOARD.read_text())["panels"] for query in panel.get("targets", [])]
+    return series
+
+
+def panel_queries():
+    return [query for panel in json.loads(DASHBOARD.read_text())["panels"] for query in panel.get("targets", [])]
+
+
+def empty_queries(target, scrape_interval, folder, cluster=""):
+    """Return promtool's complaints about queries that have no data. `scrape_interval` is in seconds.
+
+    `cluster` is the value of the dashboard's variable. Grafana leaves it empty if no metric has that label.
+    """
     # The comparison drops NaN, which Grafana does not draw.
     checks = [
         {"expr": f"absent(({grafana_query(query, cluster)}) >= 0)", "eval_time": f"{time}s", "exp_samples": []}
-        for query in queries
+        for query in panel_queries()
         for time in QUERY_TIMES
     ]
+    return failed_checks(checks, healthy_series(target, scrape_interval), scrape_interval, folder)
+
+
+def failed_checks(checks, series, scrape_interval, folder):
     assert checks
     test = {"interval": f"{scrape_interval}s", "input_series": series, "promql_expr_test": checks}
     file = folder / "panels.yaml"
@@ -167,6 +179,25 @@ def test_panels_have_data_with_chart_intervals(chart, target, tmp_path):
 @needs_promtool
 def test_panels_have_data_of_selected_cluster(target, tmp_path):
     assert empty_queries(target | {"cluster": "production"}, 60, tmp_path, "production") == ""
+
+
+@needs_promtool
+def test_second_scrape_job_changes_no_panel(tmp_path):
+    pod = {"namespace": "ha-counter", "pod": "a", "app_kubernetes_io_part_of": "ha-counter"}
+    series = healthy_series(pod | {"cluster": "once"}, 60) + scraped_twice(
+        healthy_series(pod | {"cluster": "twice"}, 60)
+    )
+    checks = [
+        {
+            "expr": f"{total}({grafana_query(query, 'once')}) != {total}({grafana_query(query, 'twice')})",
+            "eval_time": f"{QUERY_TIMES[0]}s",
+            "exp_samples": [],
+        }
+        for query in panel_queries()
+        for total in ("sum", "count")
+    ]
+
+    assert failed_checks(checks, series, 60, tmp_path) == ""
 
 
 def test_panels_ignore_other_clusters():
