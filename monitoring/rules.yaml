@@ -4,6 +4,9 @@
 # and the pods' own labels `app.kubernetes.io/name` and `app.kubernetes.io/part-of`, which distinguish our pods from
 # others that export the same metrics. The label `cluster` is needed only if the metrics come from several clusters.
 #
+# Several jobs may scrape a pod, so that each series exists more than once. A rule that counts events, or that needs one
+# series for each pod, first takes the maximum by pod.
+#
 # Page the on-call engineer for critical alerts, and investigate warnings the same day. docs/alerts.md defines both.
 #
 # Some notification templates show only `summary`, and others only `description`, so an anchor gives both the same text.
@@ -43,8 +46,8 @@ groups:
         expr: >-
           namespace:increments_failed:ratio_rate5m > 14.4 * 0.001
           and namespace:increments_failed:ratio_rate1h > 14.4 * 0.001
-          and sum by (cluster, namespace)
-          (increase(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[1h])) > 9
+          and sum by (cluster, namespace) (max by (cluster, namespace, pod, outcome)
+          (increase(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[1h]))) > 9
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -55,8 +58,8 @@ groups:
         expr: >-
           namespace:increments_failed:ratio_rate30m > 6 * 0.001
           and namespace:increments_failed:ratio_rate6h > 6 * 0.001
-          and sum by (cluster, namespace)
-          (increase(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[6h])) > 9
+          and sum by (cluster, namespace) (max by (cluster, namespace, pod, outcome)
+          (increase(counter_increments_total{outcome=~"not_counted|unknown|value_lost"}[6h]))) > 9
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -67,11 +70,12 @@ groups:
       - alert: IncrementsSlow
         expr: |-
           namespace:increments_slow:ratio_rate5m > 0.01
-          and
-          sum by (cluster, namespace) (increase(counter_http_request_duration_seconds_count{route="/increment"}[1h]))
-          - sum by (cluster, namespace)
-          (increase(counter_http_request_duration_seconds_bucket{route="/increment", le="0.25"}[1h]))
-          > 9
+          and sum by (cluster, namespace) (
+            max by (cluster, namespace, pod)
+            (increase(counter_http_request_duration_seconds_count{route="/increment"}[1h]))
+            - max by (cluster, namespace, pod)
+            (increase(counter_http_request_duration_seconds_bucket{route="/increment", le="0.25"}[1h]))
+          ) > 9
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -199,7 +203,7 @@ groups:
             `kubectl taint node NAME node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`.
           runbook: docs/alerts.md#workloadsilent
       - alert: PodSilent
-        expr: up{app_kubernetes_io_part_of="ha-counter"} == 0
+        expr: max by (cluster, namespace, pod) (up{app_kubernetes_io_part_of="ha-counter"}) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -208,7 +212,9 @@ groups:
           runbook: docs/alerts.md#podsilent
       # The window is 30 minutes, because Kubernetes backs off for up to five minutes between restarts.
       - alert: CrashLoop
-        expr: changes(process_start_time_seconds{app_kubernetes_io_part_of="ha-counter"}[30m]) > 2
+        expr: |-
+          max by (cluster, namespace, pod)
+          (changes(process_start_time_seconds{app_kubernetes_io_part_of="ha-counter"}[30m])) > 2
         labels: {severity: warning}
         annotations:
           summary: &CrashLoop Pod {{ $labels.pod }} in {{ $labels.namespace }} keeps crashing.
@@ -496,7 +502,8 @@ groups:
       - alert: OffsiteCopyTooOld
         expr: |-
           max by (cluster, namespace, reason) (
-            (backup_offsite_age_seconds > 60) * on (cluster, namespace, pod) group_left (reason) backup_offsite_problem
+            backup_offsite_problem * on (cluster, namespace, pod) group_left ()
+            max by (cluster, namespace, pod) (backup_offsite_age_seconds > 60)
           )
         labels: {severity: warning}
         annotations:

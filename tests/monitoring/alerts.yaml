@@ -59,6 +59,16 @@ tests:
         values: 0x9 1x9 2x9 3x3 4x3 5x3 6x3 7x3 8x89
     promql_expr_test:
       - {eval_time: 2h, expr: 'count_over_time(ALERTS{alertstate="firing"}[2h])', exp_samples: []}
+  - name: "little traffic: the tenth failure fires, whichever replicas and outcomes they have"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'counter_increments_total{namespace="n", pod="a", outcome="unknown"}', values: 0x69 4x30}
+      - {series: 'counter_increments_total{namespace="n", pod="a", outcome="not_counted"}', values: 0x69 2x30}
+      - {series: 'counter_increments_total{namespace="n", pod="b", outcome="unknown"}', values: 0x69 2x9 4x20}
+    promql_expr_test:
+      - {eval_time: 79m, expr: 'count_over_time(ALERTS[79m])', exp_samples: []}
+      - {eval_time: 81m, expr: *firing, exp_samples: [{labels: '{alertname="IncrementsFail"}', value: 1}]}
   - name: "little traffic: no increment gets a value"
     interval: 1m
     input_series:
@@ -931,6 +941,16 @@ tests:
               summary: "The copy of n in the bucket is 5m 30s old or more. Known problem: the keys are refused."
               description: "The copy of n in the bucket is 5m 30s old or more. Known problem: the keys are refused."
               runbook: docs/alerts.md#offsitecopytooold
+  - name: "OffsiteCopyTooOld: one of two scrape jobs has already seen the reason"
+    interval: 1m
+    input_series:
+      - *watched
+      - {series: 'backup_offsite_age_seconds{namespace="n", pod="b", endpoint="early"}', values: 90x1}
+      - {series: 'backup_offsite_age_seconds{namespace="n", pod="b", endpoint="late"}', values: 95x1}
+      - {series: 'backup_offsite_problem{namespace="n", pod="b", endpoint="early", reason="none"}', values: 1x1}
+      - {series: 'backup_offsite_problem{namespace="n", pod="b", endpoint="late", reason="no answer"}', values: 1x1}
+    promql_expr_test:
+      - {eval_time: 1m, expr: *firing, exp_samples: [{labels: '{alertname="OffsiteCopyTooOld"}', value: 1}]}
   - name: OffsiteProblemLasts
     interval: 1m
     input_series:

@@ -21,7 +21,7 @@ from etcd.client import EtcdClient
 from etcd.endpoints import Endpoint
 from tests.docs.pages import ROOT, leads_somewhere
 from tests.monitoring.files import DASHBOARD, needs_promtool
-from tests.monitoring.promtool import RULES, promtool_errors
+from tests.monitoring.promtool import RULES, promtool_errors, scraped_twice
 
 ALERT_TESTS = Path(__file__).parent / "alerts.yaml"
 HEALTHY_SERIES = Path(__file__).parent / "healthy.yaml"
@@ -66,6 +66,20 @@ def test_healthy_second_cluster_changes_no_alert(tmp_path):
         for check in test.get("alert_rule_test", []):
             for alert in check["exp_alerts"]:
                 alert["exp_labels"]["cluster"] = "production"
+    (tmp_path / "alerts.json").write_text(json.dumps(suite))
+
+    assert promtool_errors("test", "rules", str(tmp_path / "alerts.json")) == ""
+
+
+@needs_promtool
+@pytest.mark.slow
+def test_second_scrape_job_changes_no_alert(tmp_path):
+    # An alert that kept the label would be sent once for each job.
+    no_alert_per_job = {"expr": 'count_over_time(ALERTS{job!=""}[2d])', "exp_samples": []}
+    suite = yaml.safe_load(ALERT_TESTS.read_text()) | {"rule_files": [str(RULES)]}
+    for test in suite["tests"]:
+        test["input_series"] = scraped_twice(test["input_series"])
+        test["promql_expr_test"] += [check | no_alert_per_job for check in test["promql_expr_test"]]
     (tmp_path / "alerts.json").write_text(json.dumps(suite))
 
     assert promtool_errors("test", "rules", str(tmp_path / "alerts.json")) == ""
