@@ -475,7 +475,7 @@ tests:
         values: 1x1500
       - {series: 'controller_damaged_members_total{namespace="n", pod="a"}', values: 0x30 1x1470}
       - series: process_start_time_seconds{namespace="n", pod="a", app_kubernetes_io_part_of="ha-counter"}
-        values: 1x1500
+        values: 1x60  # with a whole day, scraped twice, the rule exceeds promtool's limit of samples
     promql_expr_test:
       - {eval_time: 30m, expr: *firing, exp_samples: []}
       - {eval_time: 31m, expr: *firing, exp_samples: &damaged [{labels: '{alertname="EtcdDataDamaged"}', value: 1}]}
