@@ -288,7 +288,7 @@ def _checked_target(target: Target) -> Target:
     members = target.kube.get(members_config(target.namespace))
     if not target.config.has_tls or members is None or members["data"]["endpoints"].startswith("https:"):
         return target
-    print("etcd was created without TLS and stays that way; to enable TLS, see docs/upgrading-old-releases.md")
+    print("etcd was created without TLS and stays that way; to enable TLS, see docs/security.md#moving-a-stack-to-tls")
     config = stack_config.load(target.config.stack, {**target.config.overrides, "etcdTls": "false"})
     return replace(target, config=config)
 

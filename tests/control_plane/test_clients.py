@@ -10,7 +10,7 @@ from ha_counter.errors import CommandError
 from ha_counter.kube.objects import named
 from ops.engine.objects import FIELD_MANAGER
 from tests.control_plane.control_plane import CONTEXT
-from tests.docs.pages import ROOT
+from tests.docs.pages import CHANGELOG
 from tools.waiting import wait_for
 
 REPLICAS = "deployment/counter-deployment"
@@ -25,7 +25,7 @@ def template(stack):
 
 
 def upgrade_step(stack, beginning):
-    [command] = re.findall(rf"(?m)^\$ ({beginning}.*(?:\n>.*)*)", (ROOT / "docs/upgrading.md").read_text())
+    [command] = re.findall(rf"(?m)^\$ ({beginning}.*(?:\n>.*)*)", CHANGELOG.read_text())
     stack.shell(command.replace("\n>", "\n").replace("CONTEXT", CONTEXT).replace("NAMESPACE", stack.namespace))
 
 

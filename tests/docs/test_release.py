@@ -5,7 +5,7 @@ import tomllib
 
 import pytest
 
-from tests.docs.pages import ROOT
+from tests.docs.pages import CHANGELOG, ROOT
 
 RELEASE = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
 
@@ -28,6 +28,6 @@ def test_release_is_the_same_everywhere(file, pattern):
 
 def test_earlier_releases_name_their_commits():
     """The upgrade tests take their releases from these lines."""
-    changelog = (ROOT / "CHANGELOG.md").read_text()
+    changelog = CHANGELOG.read_text()
 
     assert set(re.findall(r"(?m)^## (\d\S+) .*\n\n(?!Commit `\w+`)", changelog)) <= {RELEASE}

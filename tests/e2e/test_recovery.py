@@ -21,7 +21,7 @@ from local.garage import BUCKET, REGION, running_garage
 from local.layout import find_layout
 from ops import pulumi_cli
 from ops.target import local_target
-from tests.docs.pages import ROOT, RUNBOOK, blocks, script, steps
+from tests.docs.pages import CHANGELOG, RUNBOOK, blocks, script, steps
 from tests.e2e.commands import CHECKOUT, copy_of_checkout, run, wait_for_upload
 from tests.e2e.conftest import CLUSTER
 from tests.shell import PASSPHRASE, run_at_terminal
@@ -250,7 +250,7 @@ def test_history_of_lost_deployment_is_merged(operator):
 @pytest.mark.long
 def test_snapshots_of_a_rehearsal_are_cleaned_up(operator):
     """The program refuses a rehearsal on an export, so the test copies a rehearsal's files to production's volume."""
-    section, upgrading = "A rehearsal on production's export", ROOT / "docs/upgrading-old-releases.md"
+    section = "A rehearsal on production's export"
     export = f"ha-counter export - --context {OLD} --namespace {NAMESPACE} > /dev/null"
     in_backup = f"kubectl exec -i deployment/etcd-backup --namespace {NAMESPACE}"
     operator.make_up(OLD)
@@ -268,8 +268,8 @@ def test_snapshots_of_a_rehearsal_are_cleaned_up(operator):
     assert increment(OLD, "orders", "old", by=290) == 300
     wait_for("a wrong export", lambda: "with a sum of 10," in operator.run(export))
 
-    check = operator.follow(section, 2, page=upgrading, CONTEXT=OLD)
-    operator.follow(section, 3, page=upgrading, CONTEXT=OLD, EXXXXXX="E000002")
+    check = operator.follow(section, 2, page=CHANGELOG, CONTEXT=OLD)
+    operator.follow(section, 3, page=CHANGELOG, CONTEXT=OLD, EXXXXXX="E000002")
 
     assert check.startswith("1")
     assert "snapshot-E000002-" in check

@@ -24,7 +24,7 @@ from etcd.keys import UNKNOWN_RESULT, result_key
 from etcd.member import MemberClient
 from etcd.operations import put
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
-from tests.docs.pages import ROOT
+from tests.docs.pages import CHANGELOG
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.local_run import running
 from tests.members.misbehaving_proxy import FAULTS, misbehaving_proxy
@@ -241,7 +241,7 @@ def test_retry_reports_dropped_limit(replica, caplog):
 
 
 def test_upgrade_step_keeps_table_from_1_7_0(replica):
-    step = re.search(r"Replace\s+`(\w+)` with `(\w+)` in the code", (ROOT / "docs/upgrading.md").read_text())
+    step = re.search(r"Replace\s+`(\w+)`\s+with\s+`(\w+)`\s+in\s+the\s+code", CHANGELOG.read_text())
     code, shop = example("No gaps", replica).replace(*step.groups()), {}
     with closing(sqlite3.connect("shop.db")) as database:
         database.executescript("""

@@ -30,5 +30,5 @@ def exposure_warnings(settings: Settings) -> Iterator[str]:
     if not settings["etcd_tls"]:
         yield (
             "`etcdTls` is false, so everybody who reaches etcd or a replica's port 8081 can count without a token. "
-            "docs/upgrading-old-releases.md shows how to change to TLS"
+            "To enable TLS, see docs/security.md#moving-a-stack-to-tls"
         )

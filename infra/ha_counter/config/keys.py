@@ -140,7 +140,7 @@ KEYS = {
     "etcdMembers": Key(one_of(*map(str, range(1, MAX_MEMBERS + 1, 2))), is_structural=True, is_inspected=True),
     "etcdTls": Key(
         one_of("true", "false"),
-        fixed_because="the members' URLs depend on it; docs/upgrading-old-releases.md shows how to move to TLS",
+        fixed_because="the members' URLs depend on it; to enable TLS, see docs/security.md#moving-a-stack-to-tls",
         is_structural=True,
     ),
     "etcdAuthorities": Key(

@@ -38,7 +38,7 @@ def migration_hooks(settings: Settings) -> pulumi.ResourceHookBinding:
         except Exception as error:
             raise RuntimeError(
                 f"the update strategy of StatefulSet etcd can't be migrated ({error}). "
-                "Run the `kubectl patch` command from docs/upgrading-old-releases.md, and then `pulumi up --refresh`"
+                "Run the `kubectl patch` command from CHANGELOG.md#upgrading-from-100, and then `pulumi up --refresh`"
             ) from error
 
     hook = pulumi.ResourceHook("update-strategy", migrate, pulumi.ResourceHookOptions(on_dry_run=True))
