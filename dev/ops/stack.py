@@ -6,7 +6,7 @@ import sys
 from dataclasses import replace
 
 from backup.commands import describe_bucket
-from cli.deployed import backup, cluster_record, losses, replicas, rollouts
+from cli.deployed import backup, cluster_record, holds, losses, replicas, rollouts
 from ha_counter.errors import CommandError
 from ha_counter.kube.objects import members_config, namespace_object, selector_of
 from local.cluster import binaries, cluster, control_plane
@@ -51,6 +51,7 @@ def up(arguments: argparse.Namespace) -> None:
     cluster_record.wait_until_healthy(target.deployment)
     replicas.wait_until_counting(target.kube, target.namespace)
     print_welcome(target, int(engine.output("nodeport")), engine.output("url"))
+    holds.print_advice(target.deployment)  # the program's warning is far above, and the suggested request would fail
 
 
 def _start_cluster(arguments: argparse.Namespace) -> Target:

@@ -10,7 +10,7 @@ import yaml
 from kubernetes import client, config
 from kubernetes.config import new_client_from_config
 
-from cli.deployed import backup, cluster_record, replicas
+from cli.deployed import backup, cluster_record, holds, replicas
 from controller.kubernetes_api import KubernetesApi
 from ha_counter.errors import CommandError
 from local import conda_forge
@@ -102,7 +102,7 @@ def make(new_stack, tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(stack_config, "PROJECT_FOLDER", tmp_path)
     waits = [(rollout, "wait"), (cluster_record, "wait_until_healthy"), (commands, "print_welcome")]
     calls = [(backup, "take_last_snapshot"), (replicas, "count"), (replicas, "may_hold_newest_count")]
-    for module, name in [*waits, *calls, (replicas, "wait_until_counting")]:
+    for module, name in [*waits, *calls, (replicas, "wait_until_counting"), (holds, "print_advice")]:
         monkeypatch.setattr(module, name, lambda *_: None)
 
     def make(command, stack, **changes):

@@ -13,7 +13,8 @@ def test_up_changes_nothing_and_warns_about_hold(system):
     printed = make("up", CLUSTER)
     assert system.get("/increment").status_code == 503
     make("resume", CLUSTER, YES="1")
-    assert re.search("warning: Counting is on hold .* run `ha-counter resume ", printed), printed
+    assert "warning: Counting is on hold" in printed
+    assert "run `ha-counter resume " in printed.splitlines()[-1]
     # The built-in engine prints the first pattern, and the Pulumi CLI prints the second.
     assert re.search(r"\b0 changed,|^Resources:\n +\d+ unchanged$", printed, re.MULTILINE), printed
     assert uids([*system.pods("counter"), *system.pods("etcd")]) == pods
