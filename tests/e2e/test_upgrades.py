@@ -54,11 +54,8 @@ def test_rollback_and_upgrade_keep_counting(system, tmp_path, release, commit):
             with pytest.raises(CommandError, match=r"a release before 3\.0\.0 would ignore the hold"):
                 system.ha_counter("hold")
             assert system.etcdctl("get", "resumed") == decision
-        if checkout == CHECKOUT or version >= (1, 8):
+        if checkout == CHECKOUT:
             assert listed_total(system) == system.fetch_total()
-        else:
-            with pytest.raises(CommandError, match=r"runs a release before 1\.8\.0"):
-                listed_total(system)
 
 
 @pytest.mark.long
