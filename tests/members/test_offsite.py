@@ -33,6 +33,14 @@ from tests.ports import unused_ports
 pytestmark = pytest.mark.slow
 
 
+@pytest.fixture(autouse=True)
+def end_hold(cluster):
+    """End any hold after all backup services have stopped, because other tests count in the same cluster."""
+    yield
+    with closing(EtcdClient(cluster.endpoints)) as etcd:
+        etcd.transact(TxnRequest(success=[delete(keys.RESUMED)]))
+
+
 @pytest.fixture
 def objects(garage):
     """Return an S3 client for the objects of the deployment under test."""
@@ -102,8 +110,6 @@ class Running:
         return parse_acceptance(pairs[0].value).reason if pairs else None
 
     def close(self):
-        self.backup.close()
-        self.etcd.transact(TxnRequest(success=[delete(keys.RESUMED)]))  # a hold would stop the next tests
         self.etcd.close()
 
 
@@ -470,6 +476,17 @@ def test_bucket_of_other_stack_begins_no_hold(running, objects):
     objects.put(OTHER_SNAPSHOT.replace("prod.db", "staging.db"), b"")
 
     wait_for_problem(running.backup, "another stack owns the bucket")
+
+    assert running.hold_reason() is None
+
+
+def test_journal_without_owner_begins_no_hold(running, start, objects):
+    """Another stack has begun to use the empty bucket, and its first snapshot has not arrived yet."""
+    running.backup.close()
+    empty(objects)
+    objects.put(OTHER_PIECE, b"")
+
+    wait_for_problem(start(running.endpoints), "another deployment is counting")
 
     assert running.hold_reason() is None
 

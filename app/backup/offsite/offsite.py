@@ -199,7 +199,8 @@ class Offsite:
         try:
             self._check_bucket()
         except OffsiteError:
-            if self._holds_after_loss and self._is_readable and self._other_history():
+            # Only a snapshot names its owner, so a journal alone may be another stack's.
+            if self._holds_after_loss and self._is_readable and self._newest and self._other_history():
                 self._awaits_resume = False  # a resume is refused now
                 hold_for_other_history(self._follower.etcd, cluster)
             raise
