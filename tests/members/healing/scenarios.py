@@ -33,6 +33,7 @@ from tests.members.healing.divergence_scenarios import DIVERGENCE_SCENARIOS
 from tests.members.healing.hold_scenarios import HOLD_SCENARIOS
 from tests.members.healing.join_scenarios import join_under_load, joins
 from tests.members.healing.partition_scenario import leader_hangs_after_partition
+from tests.members.healing.restore_scenarios import RESTORE_SCENARIOS
 from tests.members.healing.space_scenarios import SPACE_SCENARIOS
 from tests.members.healing.steps import (
     ENDPOINTS,
@@ -504,6 +505,7 @@ SCENARIOS = {
         *CORRUPTION_SCENARIOS,
         *DIVERGENCE_SCENARIOS,
         *HOLD_SCENARIOS,
+        *RESTORE_SCENARIOS,
         *SPACE_SCENARIOS,
         *BUCKET_SCENARIOS,
     )

@@ -36,6 +36,7 @@ _ALWAYS = (
     "changed_etcd_version",
     "full_512_mebibytes",
     "restore_without_space",
+    "old_file_while_members_hang",
     "format_1",
     "format_2",
     "stored_bucket",
