@@ -215,7 +215,7 @@ def test_up_waits_until_ready_replicas_count(command, members, answers, capsys):
 
         assert command("up", "--context=kind") == 0
 
-    assert replica.requests == ["GET /healthz"] * 2
+    assert replica.requests == ["GET /healthz", "GET /healthz", "GET /hold"]
     assert "The counter answers at" in capsys.readouterr().out
 
 

@@ -60,7 +60,7 @@ def counter():
     members = [{"name": f"etcd-{number}", "leads": number == 1, "votes": True} for number in range(3)]
     answers = {
         "GET /static": Answer(b'{"pod": "counter-1"}'),
-        "GET /status": json_answer({"members": members}),
+        "GET /status": json_answer({"count": 0, "hold": None, "members": members}),
         "GET /fetch": lambda _: json_answer({"value": len(values)}),
         "GET /increment": increment,
         "GET /increment?limit=0": Answer(b"{}", 412),
