@@ -225,23 +225,27 @@ def test_restore_names_the_counters_that_go_back(start_cluster, start_backup, mo
     put_totals(endpoints, dict.fromkeys(customers[-1009:], 3) | {"credit-notes": 351, "added": 5})
     kube, address = FakeDeployment(), f"--endpoints={endpoints[0].host}:{endpoints[0].port}"
     kube.execute = lambda _namespace, _pod, _container, command: run([*command, address])
-    kube.add_pod("etcd", local_port=0)
+    for member in range(3):
+        kube.add_pod("etcd", local_port=0, number=member)
     kube.add_pod("etcd-backup", serve_backup(backup))
     monkeypatch.setattr("cli.deployment.Kube", lambda *_: kube)
 
-    with FakeHttpServer({"GET /fetch": json_answer({"value": 0})}) as replica:
+    on_hold = json_answer({"hold": {"since": 1, "reason": "manual"}, "count_epoch": 1})
+    with FakeHttpServer(
+        {"GET /fetch": json_answer({"value": 0}), "GET /status": on_hold, "GET /hold": on_hold}
+    ) as replica:
         kube.add_pod("counter", replica.port)
         words = ["restore", snapshot.name, "--count=back", "--yes", "--context=prod", f"--namespace={NAMESPACE}"]
         result = CliRunner().invoke(main, words, catch_exceptions=False)
 
     assert result.stderr.splitlines()[1:15] == [
         "If increments may be lost, nothing is counted afterwards until you resume counting.",
-        f"These counters in namespace {NAMESPACE} of context prod are ahead of the snapshot:",
+        "The counters are rolled back to the restored totals, and all later increments are lost.",
+        f"Rolling back. These counters in namespace {NAMESPACE} of context prod are ahead of the snapshot:",
         "  added             5 now,   0 in the snapshot",
         "  credit-notes    351 now, 311 in the snapshot",
         *(f"  {name}    3 now,   2 in the snapshot" for name in customers[-1009:-1001]),
         "  and 1,001 more",
-        "The counters are rolled back to the restored totals, and all later increments are lost.",
     ]
     assert result.stdout.startswith("restored: epoch 2\nCurrent counters:\n  added ")
     assert result.stdout.endswith("  and 29,992 more\n")
