@@ -373,7 +373,7 @@ class Deployment:
         name, observe_backup = f"controller-{secrets.token_hex(4)}", partial(backup_client.observe, BACKUP_URL, None)
         metrics = self.controller_metrics = Metrics()
         controller = Controller(name, self.kubernetes, Members(), observe_backup, self._waiting_members, metrics)
-        self._status = controller.status
+        self._read_status = lambda: controller.status
         self._controller = threading.Thread(target=controller.run, args=(self._stopping,), daemon=True)
         self._controller.start()
 
@@ -397,7 +397,7 @@ class Deployment:
 
     def controller_message(self):
         """Return the text of the controller's last decision."""
-        return self._status["says"]
+        return self._read_status()["says"]
 
 
 def _start(pod: Pod, log: Path, extra_environment: dict[str, str]) -> subprocess.Popen[bytes]:
