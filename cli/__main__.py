@@ -134,7 +134,7 @@ def main() -> None:
     """
 
 
-@main.command(epilog="Example: ha-counter status --output json")
+@main.command("status", epilog="Example: ha-counter status --output json")
 @_output
 @_with_deployment()
 def status_command(deployment: Deployment, output_format: str) -> int:
@@ -142,7 +142,7 @@ def status_command(deployment: Deployment, output_format: str) -> int:
     return print_status(deployment, output_format)
 
 
-@main.command(epilog="Example: ha-counter counters invoices-")
+@main.command("counters", epilog="Example: ha-counter counters invoices-")
 @click.argument("prefix", default="")
 @_output
 @_with_deployment()
@@ -151,7 +151,7 @@ def counters_command(deployment: Deployment, prefix: str, output_format: str) ->
     print_counters(deployment, prefix, output_format)
 
 
-@main.command(epilog="Example: ha-counter delete invoices-2019")
+@main.command("delete", epilog="Example: ha-counter delete invoices-2019")
 @click.argument("name")
 @click.option("--prefix", "is_prefix", is_flag=True, help="Delete all counters whose names begin with NAME.")
 @_yes
@@ -164,7 +164,7 @@ def delete_command(deployment: Deployment, name: str, is_prefix: bool, yes: bool
         delete(deployment, name.strip(), yes)
 
 
-@main.command(epilog="Example: ha-counter raise invoices-2026 449")
+@main.command("raise", epilog="Example: ha-counter raise invoices-2026 449")
 @click.argument("name", required=False)
 @click.argument("number", required=False)
 @click.option(
@@ -198,14 +198,14 @@ def raise_command(
         raise_counters(deployment, highest, yes)
 
 
-@main.command(epilog="Example: ha-counter hold --namespace orders")
+@main.command("hold", epilog="Example: ha-counter hold --namespace orders")
 @_with_deployment(changes=True)
 def hold_command(deployment: Deployment) -> None:
     """Put counting on hold. When the command returns, increments get 503 until you run `resume`."""
     hold(deployment)
 
 
-@main.command(epilog="Example: ha-counter resume --namespace orders")
+@main.command("resume", epilog="Example: ha-counter resume --namespace orders")
 @_yes
 @_with_deployment(changes=True)
 def resume_command(deployment: Deployment, yes: bool) -> None:
@@ -213,14 +213,14 @@ def resume_command(deployment: Deployment, yes: bool) -> None:
     resume(deployment, yes)
 
 
-@main.command(epilog="Example: ha-counter snapshot --namespace orders")
+@main.command("snapshot", epilog="Example: ha-counter snapshot --namespace orders")
 @_with_deployment(changes=True)
 def snapshot_command(deployment: Deployment) -> None:
     """Take a snapshot of the data now."""
     take(deployment)
 
 
-@main.command(epilog="Example: ha-counter snapshots --output json")
+@main.command("snapshots", epilog="Example: ha-counter snapshots --output json")
 @_output
 @_with_deployment()
 def snapshots_command(deployment: Deployment, output_format: str) -> None:
@@ -228,7 +228,7 @@ def snapshots_command(deployment: Deployment, output_format: str) -> None:
     print_list(deployment, output_format)
 
 
-@main.command(epilog="Example: ha-counter export orders.db")
+@main.command("export", epilog="Example: ha-counter export orders.db")
 @click.argument("file", type=click.Path(dir_okay=False, allow_dash=True))
 @click.option("--snapshot", metavar="NAME", default="latest", show_default=True, help="The snapshot to export.")
 @click.option("--yes", "-y", is_flag=True, help="Overwrite the file if it exists.")
@@ -241,7 +241,7 @@ def export_command(deployment: Deployment, file: str, snapshot: str, yes: bool) 
     export(deployment, snapshot, file, yes)
 
 
-@main.command(epilog="Example: ha-counter restore --file orders.db --count back")
+@main.command("restore", epilog="Example: ha-counter restore --file orders.db --count back")
 @click.argument("snapshot", default="")
 @click.option("--file", type=click.File("rb"), help="Restore an exported file. Use - for standard input.")
 @click.option("--empty", is_flag=True, help="Restore an empty database.")
@@ -264,7 +264,7 @@ def restore_command(
     restore(deployment, Choice(snapshot, file, empty, count), yes)
 
 
-@main.command(epilog="Example: ha-counter replace-member 1")
+@main.command("replace-member", epilog="Example: ha-counter replace-member 1")
 @_member
 @_yes
 @_with_deployment(changes=True)
@@ -276,7 +276,7 @@ def replace_member_command(deployment: Deployment, member: int, yes: bool) -> No
     replace(deployment, member, yes)
 
 
-@main.command(epilog="Example: ha-counter move-member 2")
+@main.command("move-member", epilog="Example: ha-counter move-member 2")
 @_member
 @_yes
 @_with_deployment(changes=True)
@@ -288,13 +288,13 @@ def move_member_command(deployment: Deployment, member: int, yes: bool) -> None:
     move(deployment, member, yes)
 
 
-@main.command()
+@main.command("token")
 def token_command() -> None:
     """Generate a token for a client. Prints the token, and the hash to add to the client's `tokens` in the config."""
     print_token()
 
 
-@main.command(epilog="Example: ha-counter run --port 8080")
+@main.command("run", epilog="Example: ha-counter run --port 8080")
 @click.option("--port", metavar="PORT", default=run_defaults.PORT, show_default=True, help="Port to listen on.")
 @click.option(
     "--data",
