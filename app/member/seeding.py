@@ -5,6 +5,7 @@ earlier batch can still be counted, and the key `epoch` records what was restore
 replicas have merged the values that they remember (see `service/epochs.py`).
 """
 
+import errno
 import json
 import time
 from collections.abc import Iterator, Sequence
@@ -126,7 +127,11 @@ def _database_of(source: str, member: MemberSettings, data_dir: DataDir) -> Iter
 def _read_newest_totals(
     sources: Sequence[str], member: MemberSettings, data_dir: DataDir, first_member: FirstMember
 ) -> dict[str, int | None]:
-    """Return the totals of the first source that can be read, or none. Unreadable data may be why a restore runs."""
+    """Return the totals of the first source that can be read, or none. Unreadable data may be why a restore runs.
+
+    Raises OSError instead if intact data only lack the space for their copy, so that the controller waits for space.
+    """
+    lack_of_space = None
     for source in sources:
         try:
             if source not in (OWN_DATA, ASIDE_DATA):
@@ -140,6 +145,10 @@ def _read_newest_totals(
                 return read_totals(etcd)
         except (DataOperationError, web.WebError, OSError) as error:
             print(f"can't read the newest totals from {source!r}, so they may be lost: {error}", flush=True)
+            if isinstance(error, OSError) and error.errno == errno.ENOSPC:
+                lack_of_space = error
+    if lack_of_space:
+        raise lack_of_space
     return {}
 
 

@@ -49,6 +49,19 @@ def test_unreadable_newest_data_do_not_block_restore(server, tmp_path, monkeypat
     assert "can't read the newest totals from 'here', so they may be lost" in capsys.readouterr().out
 
 
+def test_intact_newest_data_wait_for_space(tmp_path, monkeypatch):
+    member = parse_environment(MemberSettings, MEMBER | {"DATA_DIR": str(tmp_path / "data")})
+    data_dir = DataDir(member.data_dir)
+    fill_data_dir(data_dir.path, 1)
+    (database := database_in(data_dir.path)).parent.mkdir()
+    database.touch()
+    monkeypatch.setattr(data_dir, "free_bytes", lambda: 100 << 20)
+
+    with pytest.raises(OSError, match="the restore needs"):
+        seeding.begin_epoch(member, data_dir, Begin(2, "token", "", 0, 0, newest=(OWN_DATA,)))
+    assert epoch_of(data_dir.aside) == 1
+
+
 @pytest.mark.parametrize(("free_mebibytes", "is_kept"), [(700, True), (300, False)])
 def test_damaged_download_leaves_old_data_if_it_fits(server, tmp_path, monkeypatch, free_mebibytes, is_kept):
     """The download and its restored copy would not both fit beside the old data."""
