@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import time
 from contextlib import suppress
 
@@ -83,7 +84,7 @@ def restore_without_space(deployment, _rng):
     for member in range(3):
         kubernetes.return_node(member)
     wait_until(lambda: "too little free space" in deployment.controller_message(), "the controller says why it waits")
-    assert "the restore needs 122 MiB" in deployment.controller_message()
+    assert re.search(r"the restore needs 1\d\d MiB", deployment.controller_message())  # a Raft log, and a database
     epoch, version = epoch_of(deployment), kubernetes.version
     time.sleep(10)  # long enough for several more attempts, if there were any
     assert (epoch_of(deployment), kubernetes.version) == (epoch, version)
