@@ -151,26 +151,32 @@ def counter_in(cluster):
 
 
 def try_increment(cluster, name, key, by=1):
-    """Return the value, or None if the request fails."""
+    """Return the response, or None if there is none."""
     with requests.Session() as session, suppress(requests.RequestException):
         session.trust_env = False
         url, headers = f"{counter_in(cluster).address}/increment/{name}?by={by}", {"Idempotency-Key": key}
-        return session.post(url, headers=headers, timeout=10).json().get("value")
+        return session.post(url, headers=headers, timeout=10)
 
 
 def increment(cluster, name, key, by=1):
-    return wait_for("an increment", lambda: try_increment(cluster, name, key, by))
+    return wait_for("an increment", lambda: try_increment(cluster, name, key, by)).json()["value"]
 
 
 @contextmanager
 def taking_receipts(*clusters):
-    """Have a client try the clusters in turn until after the block. Its values must have no duplicate, and no gap."""
-    values, finished, turns = [], threading.Event(), itertools.cycle(clusters)
+    """Have a client try the clusters in turn until after the block. Its values must have no duplicate.
+
+    A restore may leave the outcome of a key unknown. The client then takes another key, which alone may leave a gap.
+    """
+    values, lost_keys, finished, turns = [], [], threading.Event(), itertools.cycle(clusters)
 
     def take():
         while not finished.wait(0.1):
-            if value := try_increment(next(turns), "receipts", f"receipt-{len(values)}"):
-                values.append(value)
+            key = f"receipt-{len(values) + len(lost_keys)}"
+            if response := try_increment(next(turns), "receipts", key):
+                values.append(response.json()["value"])
+            elif response is not None and response.status_code == 409:
+                lost_keys.append(key)
 
     with ThreadPoolExecutor() as threads:
         task = threads.submit(take)
@@ -181,7 +187,9 @@ def taking_receipts(*clusters):
         finally:
             finished.set()
     task.result()
-    assert values == [*range(1, len(values) + 1)]
+    print(f"{len(values)} receipts; keys with an unknown outcome: {lost_keys}")
+    assert values == sorted(set(values))
+    assert values[-1] <= len(values) + len(lost_keys)
 
 
 def bucket_of(cluster):
