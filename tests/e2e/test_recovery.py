@@ -332,3 +332,23 @@ def test_rehearsal_and_lost_namespaces_with_pulumi(operator):
 
     output = operator.run_own("pulumi config set offsiteSecretAccessKey wrong --secret && pulumi up")
     assert "warning: The copy in the bucket is not being updated: the keys are refused" in output
+
+
+@pytest.mark.long
+@needs_pulumi_cli
+def test_count_moves_to_another_cluster(operator):
+    operator.run(f"kubectl config set-context other --cluster {NEW} --user {NEW}")
+    operator.run(f"kubectl config set-context {OLD} --namespace {NAMESPACE} && kubectl config use-context {OLD}")
+    operator.run_own(f"cp Pulumi.{STACK}.yaml Pulumi.other.yaml && pulumi stack init other")
+    operator.run_own(f"pulumi config set context other && pulumi config set offsiteUrl s3://{BUCKET}/other")
+    operator.run_own(f"pulumi stack init {STACK} && pulumi up")
+    assert increment(OLD, "orders", "first", by=10) == 10
+    move = script(*blocks(CHECKOUT / "docs/operations.md", "Moving to another cluster"))
+
+    with taking_receipts(NEW, OLD) as values:
+        wait_for("a receipt", lambda: values)
+        operator.run_own(move.replace("count.db", str(operator.checkout / "count.db")))
+
+    assert values == list(range(1, len(values) + 1))
+    assert (increment(NEW, "orders", "first", by=10), increment(NEW, "orders", "next")) == (10, 11)
+    assert try_increment(OLD, "orders", "late").status_code == 503
