@@ -95,16 +95,17 @@ class Acceptance:
         return f"{self.decided_at} {self.count_epoch} {self.reason or ''}".strip().encode()
 
 
-# Longer numbers are typing errors. As a time, they could not be shown as a date.
+# A longer number is a typo, and may be too large to show as a date.
 _MAX_DIGITS = 11
 
 
 def parse_acceptance(value: bytes) -> Acceptance:
     """Parse the key's value. An invalid value accepts no count epoch, so `ha-counter resume` repairs it."""
-    numbers, reason = value.split()[:2], b" ".join(value.split()[2:]).decode(errors="replace")
+    words = value.split()
+    numbers, reason = words[:2], b" ".join(words[2:]).decode(errors="replace")
     if len(numbers) < 2 or not all(word.isdigit() and len(word) <= _MAX_DIGITS for word in numbers):
         return Acceptance(0, 0)
     decided_at, count_epoch = map(int, numbers)
-    # A later release may know more reasons.
+    # An unknown reason comes from a later release, and must still stop counting.
     known_reason = HoldReason(reason) if reason in HoldReason else HoldReason.MANUAL
     return Acceptance(decided_at, count_epoch, known_reason if reason else None)

@@ -22,7 +22,7 @@ def first_record_uid(stack):
 
 
 def is_first(stack):
-    """Return whether the controller is told that the live record is the stack's first one."""
+    """Return whether the controller's settings name the live record as the stack's first one."""
     return first_record_uid(stack) == stack.kubectl("get", "configmap/etcd-cluster", "--output=jsonpath={..uid}")
 
 

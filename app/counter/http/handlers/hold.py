@@ -48,7 +48,7 @@ class HoldSwitch:
 
 
 def _apply(change: Callable[[EpochState], None], state: EpochState, request: falcon.Request) -> None:
-    # Another site's page can't send these methods to a forwarded port, unless its own host name resolves to 127.0.0.1.
+    # With DNS rebinding, a web page could send PUT or DELETE to an operator's forwarded port.
     if request.get_header("Origin"):
         raise falcon.HTTPForbidden(description="A web page can't hold or resume counting. Use `ha-counter`.")
     try:
