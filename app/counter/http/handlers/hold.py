@@ -15,6 +15,13 @@ from etcd.errors import EtcdError
 _log = logging.getLogger(__name__)
 
 
+def _refuse_web_pages(request: falcon.Request, *_: object) -> None:
+    # With DNS rebinding, a web page could send requests to an operator's forwarded port.
+    if request.get_header("Origin"):
+        raise falcon.HTTPForbidden(description="A web page can't hold or resume counting. Use `ha-counter`.")
+
+
+@falcon.before(_refuse_web_pages)
 class HoldSwitch:
     """Returns the hold with GET, begins it with PUT, and ends it with DELETE. It is not for the client port.
 
@@ -28,8 +35,8 @@ class HoldSwitch:
         count_epoch, hold = self._current_state().epoch.count_epoch, self._replica.hold
         response.media = {"hold": hold and asdict(hold), "count_epoch": count_epoch}
 
-    def on_put(self, request: falcon.Request, _response: falcon.Response) -> None:
-        _apply(holding.hold, self._current_state(), request)
+    def on_put(self, _request: falcon.Request, _response: falcon.Response) -> None:
+        _apply(holding.hold, self._current_state())
         _log.warning("an operator has put counting on hold")
 
     def on_delete(self, request: falcon.Request, _response: falcon.Response) -> None:
@@ -38,7 +45,7 @@ class HoldSwitch:
             raise falcon.HTTPConflict(
                 description=f"the count epoch is not {shown} any more, so more increments may have been lost"
             )
-        _apply(holding.resume, state, request)
+        _apply(holding.resume, state)
         _log.warning("an operator has resumed counting in count epoch %d", shown)
 
     def _current_state(self) -> EpochState:
@@ -47,10 +54,7 @@ class HoldSwitch:
         return self._replica.epoch_state
 
 
-def _apply(change: Callable[[EpochState], None], state: EpochState, request: falcon.Request) -> None:
-    # With DNS rebinding, a web page could send PUT or DELETE to an operator's forwarded port.
-    if request.get_header("Origin"):
-        raise falcon.HTTPForbidden(description="A web page can't hold or resume counting. Use `ha-counter`.")
+def _apply(change: Callable[[EpochState], None], state: EpochState) -> None:
     try:
         change(state)
     except (EtcdError, ReceiptLostError) as error:
