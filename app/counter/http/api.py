@@ -45,6 +45,10 @@ class Dependencies:
     read_status: Callable[[], Future[bytes]]
     requires_key: bool
 
+    def healthz(self) -> Healthz:
+        """Return the health check, which the client port and the metrics port both serve."""
+        return Healthz(self.count_members, self.node_and_pod, self.is_stopping, self.replica.advice_on_hold)
+
 
 def create_app(dependencies: Dependencies) -> TwoStepApp:
     replica, clients, node_and_pod = dependencies.replica, dependencies.clients, dependencies.node_and_pod
@@ -57,7 +61,7 @@ def create_app(dependencies: Dependencies) -> TwoStepApp:
         "/counters": Counters(replica, clients),
         "/fetch": fetch,
         "/fetch/{name}": fetch,
-        "/healthz": Healthz(dependencies.count_members, node_and_pod, dependencies.is_stopping, replica.advice_on_hold),
+        "/healthz": dependencies.healthz(),
         "/increment": increment,
         "/increment/{name}": increment,
         "/openapi.json": FunctionResource(lambda: openapi_document),

@@ -9,7 +9,6 @@ from collections.abc import Callable, Mapping
 import falcon
 
 from counter.http.api import Dependencies
-from counter.http.handlers.healthz import Healthz
 from counter.http.responses import json_body
 from service.falcon_app import FunctionResource
 
@@ -18,12 +17,7 @@ def resources(
     dependencies: Dependencies, versions: Mapping[str, str], is_hanging: Callable[[], bool]
 ) -> dict[str, object]:
     """Return the Falcon resources by path. `is_hanging` returns whether the event loop for clients hangs."""
-    healthz = Healthz(
-        dependencies.count_members,
-        dependencies.node_and_pod,
-        dependencies.is_stopping,
-        dependencies.replica.advice_on_hold,
-    )
+    healthz = dependencies.healthz()
 
     def livez() -> bytes:
         """Fail only if the event loop hangs. An etcd outage is no reason to fail, because a restart would not help."""
