@@ -40,7 +40,8 @@ def test_launcher_exits_like_its_etcd(launch, script, exit_code):
 
 
 def test_stopped_join_resumes_once(launch):
-    with launch(JOIN, "echo $$ >&2; exec sleep 600") as process:
+    # Keep logging, as etcd does. If a signal arrives just before a read, Python handles it only after that read.
+    with launch(JOIN, "while echo $$ >&2; do sleep 0.1; done") as process:
         etcd_pid = next(int(line) for line in process.stderr if line.strip().isdigit())
         process.terminate()
     assert process.returncode == 0
