@@ -232,6 +232,7 @@ def temporary_system(cluster: str, nodes: int = DEFAULT_SIZE, settings: Mapping[
         if settings:
             project = copy_project(project, Path(folder, "project"), "bench", settings)
         _run_stack_command(project, cluster, "destroy", "--yes")  # clean up after an aborted run
+        delete_state("bench", cluster)
         try:
             layout = find_or_create(cluster, nodes)
             _run_stack_command(project, cluster, "up")
@@ -240,6 +241,14 @@ def temporary_system(cluster: str, nodes: int = DEFAULT_SIZE, settings: Mapping[
             yield System(target, int(target.config["nodePort"]), project=project)
         finally:
             _run_stack_command(project, cluster, "destroy", "--yes")
+
+
+def delete_state(stack: str, cluster: str) -> None:
+    """Delete the state of a stack whose local cluster is gone, so that its next deployment does not begin on hold.
+
+    `make destroy` keeps that state, because the cluster's name may also be the name of a context.
+    """
+    Target(stack_config.load(stack, {"context": cluster}), None).engine("", quiet=True).delete_state()
 
 
 def copy_project(project: Path, copy: Path, stack: str, settings: Mapping[str, str]) -> Path:

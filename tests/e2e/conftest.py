@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos.system import System
+from chaos.system import System, delete_state
 from ha_counter.errors import CommandError
 from local.layout import STATE_ROOT, find_layout
 from ops.target import local_target
@@ -74,6 +74,7 @@ def host_before():
         except BlockingIOError:
             pytest.exit("another run of these tests is in progress on this machine; wait until it ends", 1)
         make("destroy", CLUSTER, YES="1")  # clean up after an aborted run
+        delete_state("dev", CLUSTER)
         run([str(CHECKOUT / ".venv/bin/python"), "-m", "local", "build"])
         browser.install()
         yield host_state(CLUSTER)
