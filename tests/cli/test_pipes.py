@@ -49,13 +49,14 @@ def shell(tmp_path):
     """
     reader, writer = os.pipe()
     os.close(reader)
+    search_paths = {name: os.environ[name] for name in ("PATH", "PYTHONPATH") if name in os.environ}
 
     def run(line, names=()):
         (tmp_path / "list.csv").write_text("".join(f"{name},5\n" for name in names), encoding="utf-8")
         line = line.replace("ha-counter", f'"{sys.executable}" -c "$PROGRAM"')
         completed = subprocess.run(
             ["bash", "-c", f'trap : INT; {line}; exit "${{PIPESTATUS[0]}}"'],
-            env={"PATH": os.environ["PATH"], "PROGRAM": PROGRAM, "GONE": str(writer)},
+            env={**search_paths, "PROGRAM": PROGRAM, "GONE": str(writer)},
             cwd=tmp_path,
             pass_fds=[writer],
             start_new_session=True,

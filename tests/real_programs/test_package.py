@@ -14,7 +14,7 @@ from tests.docs.pages import ROOT, blocks
 from tests.installation import install_lowest
 
 # The packages that the tests below need themselves.
-TOOLS = ("pytest", "cryptography", "docker", "hypothesis", "obstore", "openapi-spec-validator")
+TOOLS = ("pytest", "cryptography", "docker", "hypothesis", "obstore", "openapi-spec-validator", "pexpect")
 
 # The tests of the code that is sensitive to dependency versions: the Pulumi program, the component, the Kubernetes
 # client, and the replicas.
