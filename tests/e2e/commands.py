@@ -127,7 +127,7 @@ def counting(system, title, *, may_fail=False):
     assert may_fail or not failures, failures
 
 
-PREVIOUS_RELEASE = "feec8b0b"  # 2.0.0
+PREVIOUS_RELEASE = "ad2c0482"  # 3.0.0
 
 
 CONNECT = """
