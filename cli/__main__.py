@@ -209,7 +209,7 @@ def hold_command(deployment: Deployment) -> None:
 @_yes
 @_with_deployment(changes=True)
 def resume_command(deployment: Deployment, yes: bool) -> None:
-    """Resume counting after a hold. Shows the first totals, and asks whether you have raised the counters."""
+    """Resume counting after a hold. Shows its reasons and the first totals, and asks for confirmation."""
     resume(deployment, yes)
 
 

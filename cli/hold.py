@@ -2,10 +2,11 @@
 
 import sys
 
-from cli import other_history
+from cli import other_history, takeover
 from cli.deployed import holds, losses
 from cli.deployment import Deployment
 from ha_counter.errors import CommandError
+from service.holds import REQUESTED_REASONS, Hold
 from tools.confirmation import prompt
 
 
@@ -16,24 +17,48 @@ def hold(deployment: Deployment) -> None:
             f"nothing was changed, because a release before 3.0.0 would ignore the hold: {', '.join(ignoring)}. "
             "Upgrade the deployment, or wait until its upgrade has finished"
         )
-    holds.begin(deployment)
-    print(f"counting is on hold; to continue, run `{deployment.command('resume')}`")
+    earlier = holds.read(deployment)
+    holds.begin_manual(deployment, earlier)
+    if earlier.hold:
+        print(f"your hold is added to an earlier one. {deployment.complete_commands(earlier.hold.advice())}")
+    else:
+        print(f"counting is on hold; to continue, run `{deployment.command('resume')}`")
 
 
 def resume(deployment: Deployment, yes: bool) -> None:
     """Show the hold and the first totals, and resume counting if the user agrees. Raises CommandError."""
-    hold, count_epoch = holds.read(deployment)
-    if hold is None:
+    decision = holds.read(deployment)
+    holds.require_current_replicas(decision)
+    if decision.hold is None:
+        holds.end(deployment, decision)  # so that a `hold` that has timed out can't take effect later
         print("counting is not on hold")
         return
-    takeover = other_history.check_resume(deployment, hold) if holds.is_automatic(deployment) else ""
-    text = "\n".join(filter(None, [f"{hold.describe()}.", losses.describe_current(deployment), takeover]))
+    if yes and decision.hold.needs_person:
+        raise CommandError(
+            "--yes does not end an operator's hold together with another one, so run the command without it. "
+            + deployment.complete_commands(decision.hold.advice())
+        )
+    bucket = other_history.check_resume(deployment, decision.hold)
+    lines = [f"{decision.hold.describe()}.", losses.describe_current(deployment)]
+    if takeover.is_needed(deployment, decision, bucket):
+        lines = [takeover.describe_other_deployment(decision, bucket), *lines, takeover.NOTICE]
+    _confirm("\n".join(filter(None, lines)), decision.hold, yes)
+    # The prompt may have waited for long.
+    if takeover.is_needed(deployment, decision, other_history.check_resume(deployment, decision.hold)):
+        decision = takeover.take_over(deployment, decision)
+    holds.end(deployment, decision)
+    print(f"counting has resumed, in count epoch {decision.count_epoch}")
+
+
+def _confirm(text: str, hold: Hold, yes: bool) -> None:
     if yes:
         print(text, file=sys.stderr)
-    else:
-        question = "Have you raised all counters that are behind your stored numbers? [y/N]"
-        prompt(
-            text, question, ("y", "yes"), "If you have raised the counters, confirm without a prompt by passing --yes"
-        )
-    holds.end(deployment, count_epoch)
-    print(f"counting has resumed, in count epoch {count_epoch}")
+        return
+    question, hint = "Resume counting?", "To confirm without a prompt, pass --yes"
+    if not REQUESTED_REASONS.issuperset(hold.reasons):
+        question = "Have you raised all counters that are behind your stored numbers?"
+        hint = "If you have raised the counters, confirm without a prompt by passing --yes"
+    if hold.needs_person:
+        text += "\nThis also ends the operator's hold."
+        hint = "To confirm that, run the command in a terminal"
+    prompt(text, f"{question} [y/N]", ("y", "yes"), hint)

@@ -6,18 +6,14 @@ from contextlib import suppress
 from typing import Any
 
 from backup import commands
-from cli.deployed import losses, totals
-from cli.deployed.backup import backup_client
+from cli.deployed import holds, losses, totals
+from cli.deployed.backup import backup_client, bucket_status
 from cli.deployed.totals import Totals
 from cli.deployment import Deployment
 from ha_counter.errors import CommandError
-from ha_counter.kube.objects import named
 from service.holds import Hold, HoldReason
 from tools.confirmation import prompt
 from tools.steps import Steps
-
-# Timeout for querying the backup service, in seconds. It is short, because a restore must work even if backup hangs.
-_OVERVIEW_TIMEOUT = 10.0
 
 _EFFECT = (
     "Each counter continues from the larger of its two totals, in a new count epoch, even if one history has deleted "
@@ -25,20 +21,18 @@ _EFFECT = (
     "deployment counts from now on is not merged."
 )
 
-_TAKEOVER = "this deployment takes {} over. Any other deployment of this count will then stop counting."
-
 
 def exists(deployment: Deployment) -> bool:
     """Return whether the backup service is reachable, and has found another history in its bucket."""
     with suppress(CommandError):
-        return bool(_bucket_status(deployment).get("has_other_history"))
+        return bool(bucket_status(deployment).get("has_other_history"))
     return False
 
 
 def describe_risk(deployment: Deployment) -> str:
     """Return a warning if the totals in the backup service or its bucket are unknown. Otherwise, return ""."""
     try:
-        bucket = _bucket_status(deployment)
+        bucket = bucket_status(deployment)
     except CommandError as error:
         return (
             "Warning: the backup service or its bucket may have higher totals, and this restore may discard them "
@@ -84,23 +78,26 @@ def confirm_merge(deployment: Deployment, yes: bool) -> None:
         prompt(text, "Has the other deployment stopped? [y/N]", ("y", "yes"), hint)
 
 
-def check_resume(deployment: Deployment, hold: Hold) -> str:
-    """Return what a resume does to the bucket, or "" if it changes nothing there.
+def check_resume(deployment: Deployment, hold: Hold) -> Mapping[str, Any] | None:
+    """Return the bucket's status, which is {} if the bucket has no part in holds, or None if the status is unknown.
 
     Raises CommandError if the bucket has another history, or had one and can't be read now.
     """
+    if not holds.is_automatic(deployment):
+        return {}
+    had_other_history = HoldReason.OTHER_HISTORY in hold.reasons
     try:
-        bucket = _bucket_status(deployment)
+        bucket = bucket_status(deployment)
     except CommandError as error:
-        if hold.reason is HoldReason.OTHER_HISTORY:
+        if had_other_history:
             raise _unmerged_error(deployment, f" To check that, the backup service must answer: {error}.") from None
-        return "The backup service does not answer. If it has a bucket, " + _TAKEOVER.format("that")
+        return None
     if not bucket or bucket["read_only"]:
-        return ""
-    if bucket["has_other_history"] if bucket["is_readable"] else hold.reason is HoldReason.OTHER_HISTORY:
+        return {}
+    if bucket["has_other_history"] if bucket["is_readable"] else had_other_history:
         unreadable = f" The bucket can't be read now: {bucket['problem'] or 'try again in a few seconds'}."
         raise _unmerged_error(deployment, "" if bucket["is_readable"] else unreadable)
-    return "" if bucket["age"] is not None else "Once it counts, " + _TAKEOVER.format(f"the bucket {bucket['url']}")
+    return bucket
 
 
 def _unmerged_error(deployment: Deployment, detail: str) -> CommandError:
@@ -112,14 +109,3 @@ def _unmerged_error(deployment: Deployment, detail: str) -> CommandError:
         "Then raise the counters, and resume. To keep the other deployment instead, see "
         "docs/recovery.md#merge-two-deployments"
     )
-
-
-def _bucket_status(deployment: Deployment) -> Mapping[str, Any]:
-    """Return the backup service's bucket status, or {} if no bucket is configured. Raises CommandError."""
-    try:
-        overview = commands.overview(backup_client(deployment.kube, deployment.namespace, _OVERVIEW_TIMEOUT))
-    except CommandError:
-        if deployment.kube.get(named("Deployment", deployment.namespace, "etcd-backup")) is None:
-            return {}
-        raise
-    return overview["offsite"] or {}

@@ -92,6 +92,10 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
         raise KeyboardInterrupt(
             f"interrupted, but the restore continues; to wait for it, run `{deployment.command('restore')}`"
         ) from None
+    except CommandError as error:
+        if rollback and (hold := rollback.describe_hold()):
+            raise CommandError(f"{error}\n{hold}") from error
+        raise
     if rollback:
         rollback.finish()
     print(f"restored: epoch {cluster_record.read(kube, namespace).epoch}\n{losses.describe_current(deployment)}")

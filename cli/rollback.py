@@ -2,7 +2,7 @@
 
 import sys
 from collections.abc import Iterator, Set
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass
 
 from cli.deployed import holds, losses, totals
@@ -37,11 +37,12 @@ class Rollback:
         """
         deployment = self.deployment
         try:
-            is_on_hold = self._hold()
+            obstacle = self._hold()
             current = totals.read(deployment.kube, deployment.namespace)
             text = losses.describe_difference(current, self.restored, deployment.location, self.source)
-            if not is_on_hold:
-                text += "\nCounting can't be put on hold, so anything that clients still count is given up, too."
+            if obstacle:
+                text += "\nCounting can't be put on hold, so anything that clients still count is given up, too: "
+                text += obstacle
             if not yes and losses.names_ahead(current, self.restored) - self.confirmed_names:
                 confirm(f"More counters are ahead than when you were asked.\n{text}", yes)
             else:
@@ -56,25 +57,33 @@ class Rollback:
         if not holds.is_automatic(self.deployment):
             self._resume()
 
-    def _hold(self) -> bool:
-        """Return whether counting is on hold now. A restore must also work while etcd or the replicas don't answer."""
-        with suppress(CommandError):
-            if holds.replicas_that_ignore(self.deployment):
-                return False
-            if holds.read(self.deployment)[0] is None:
+    def describe_hold(self) -> str:
+        """Return a sentence for a rollback that has not finished, or "" if the rollback has begun no hold."""
+        if not self._has_begun_hold:
+            return ""
+        return f"Counting is still on hold. Once no restore is in progress, run `{self.deployment.command('resume')}`."
+
+    def _hold(self) -> str:
+        """Return why counting is not on hold now, or "". A restore must also work while etcd or replicas are down."""
+        try:
+            if ignoring := holds.replicas_that_ignore(self.deployment):
+                return f"{', '.join(ignoring)} would ignore it"
+            decision = holds.read(self.deployment)
+            if decision.hold is None:
+                holds.require_current_replicas(decision)
                 self._has_begun_hold = True  # set this first, because a hold may begin although its request fails
-                holds.begin(self.deployment)
-            return True
-        return False
+                holds.begin(self.deployment, decision, HoldReason.RESTORE)
+        except CommandError as error:
+            return str(error)
+        return ""
 
     def _resume(self) -> None:
-        """End the hold that `_hold` has begun, but none that has another reason by now."""
+        """End the hold that `_hold` has begun, but none that has another reason."""
         if not self._has_begun_hold:
             return
         try:
-            hold, count_epoch = holds.read(self.deployment)
-            if hold and hold.reason is HoldReason.MANUAL:
-                holds.end(self.deployment, count_epoch)
+            # Do this even if the hold has not begun, so that a request that has timed out can't begin it later.
+            holds.end(self.deployment, holds.read(self.deployment), HoldReason.RESTORE)
         except CommandError as error:
             resume = self.deployment.command("resume")
             print(f"warning: counting may still be on hold, so run `{resume}`: {error}", file=sys.stderr)

@@ -11,7 +11,7 @@ from etcd import keys
 from etcd.member import MemberClient
 from etcd.operations import prefix_request
 from service.epochs import FIRST_EPOCH, Epoch
-from service.holds import parse_acceptance
+from service.holds import Acceptance, HoldReason, parse_acceptance
 
 # A counter's name and its total, which is None if it is invalid.
 NamedTotal = tuple[str, int | None]
@@ -27,7 +27,9 @@ class CountAtRevision:
         as_of: A timestamp. The count includes all values that clients had received by that time.
         named_counters: The number of named counters, or None if they were not read.
         named_sum: The sum of the named counters' valid totals, or None if they were not read.
+        count_epoch: The count epoch, or 0 during a recovery, or if it was not read.
         is_accepted: Whether the count epoch is known, and needs no `ha-counter resume`.
+        is_taking_over: Whether `ha-counter resume` has accepted the count epoch, and waits for the bucket's takeover.
     """
 
     epoch: int
@@ -37,7 +39,9 @@ class CountAtRevision:
     as_of: datetime
     named_counters: int | None = None
     named_sum: int | None = None
+    count_epoch: int = 0
     is_accepted: bool = True
+    is_taking_over: bool = False
 
     def with_totals(self, totals: Iterable[NamedTotal]) -> Self:
         """Return a copy with `named_counters` and `named_sum` calculated from `totals`."""
@@ -59,6 +63,9 @@ def read_count(etcd: MemberClient, revision: int = 0) -> CountAtRevision:
         [pair.value for pair in part.response_range.kvs] for part in response.responses
     )
     epoch = keys.epoch_in(stored_epoch[0]) if stored_epoch else Epoch(FIRST_EPOCH, 0)
+    count_epoch = 0 if epoch.restored_view else epoch.count_epoch
+    acceptance = parse_acceptance(resumed[0]) if resumed else Acceptance(0, count_epoch)
+    is_accepted = not resumed or (epoch.restored_view is None and acceptance.count_epoch == count_epoch)
     return CountAtRevision(
         epoch.number,
         int(response.header.cluster_id),
@@ -66,8 +73,9 @@ def read_count(etcd: MemberClient, revision: int = 0) -> CountAtRevision:
         # An invalid total counts as 0, so that it does not prevent the backup of all other data.
         sum(map(keys.first_number, total or shards)),
         as_of,
-        is_accepted=not resumed
-        or (epoch.restored_view is None and parse_acceptance(resumed[0]).count_epoch == epoch.count_epoch),
+        count_epoch=count_epoch,
+        is_accepted=is_accepted,
+        is_taking_over=is_accepted and HoldReason.TAKEOVER in acceptance.marks,
     )
 
 

@@ -62,6 +62,7 @@ class Replica:
     Safe for use by many threads. No thread is blocked while an increment waits.
 
     Attributes:
+        holds_after_loss: Whether a new count epoch puts counting on hold.
         is_etcd_full: Whether etcd accepts no more writes, because its database is full.
         room: The capacity for idempotency keys and counters.
     """
@@ -82,6 +83,7 @@ class Replica:
         self._counting_loop = CountingLoop(
             self._epoch_joiner, self._inbox, self._send_to_committer, self._wait_before_retry, metrics
         )
+        self.holds_after_loss = settings.holds_after_loss
         self.is_etcd_full = False
         self.room = Room(settings.max_database_bytes, settings.max_counters)
         # Sorted by time, because all increments have the same timeout.

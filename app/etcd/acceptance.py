@@ -37,11 +37,13 @@ def read_acceptance(transact: Transact, epoch: Epoch) -> StoredAcceptance:
     return acceptance_in(response.responses[0].response_range.kvs, epoch)
 
 
-def replace_acceptance(transact: Transact, epoch: Epoch, stored: StoredAcceptance, new: Acceptance) -> None:
+def replace_acceptance(transact: Transact, epoch: Epoch, stored: StoredAcceptance, new: Acceptance) -> StoredAcceptance:
     """Write the key. Raises EtcdUnavailableError if it has changed since it was read, or if the epoch has."""
     request = TxnRequest(
         compare=[has_value(keys.EPOCH, epoch.encode()), unchanged(keys.RESUMED, stored.revision)],
         success=[put(keys.RESUMED, new.encode()), delete_prefix(keys.RECEIPT_PREFIX)],
     )
-    if not transact(request).succeeded:
+    response = transact(request)
+    if not response.succeeded:
         raise EtcdUnavailableError("the hold or the epoch has changed meanwhile")
+    return StoredAcceptance(new, int(response.header.revision))

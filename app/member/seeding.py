@@ -204,7 +204,8 @@ def write_epoch(etcd: StandaloneEtcd, order: Begin, last_counted: int) -> None:
     puts = {"epoch": epoch.encode().decode()}
     if not order.is_first and not etcd.read(_RESUMED):
         # Accept only the data's own count epoch, so that any new one puts counting on hold.
-        puts[_RESUMED] = Acceptance(0, count_epoch, None if order.source else HoldReason.EMPTY).encode().decode()
+        marks = frozenset(() if order.source else [HoldReason.EMPTY])
+        puts[_RESUMED] = Acceptance(0, count_epoch, marks).encode().decode()
     etcd.write(puts, deleted_prefixes=[_RECEIPTS, _VIEWS])
 
 

@@ -3,34 +3,83 @@
 import json
 import sys
 from contextlib import suppress
+from dataclasses import dataclass
+from urllib.parse import urlencode
 
 from cli.deployed import replicas
 from cli.deployment import Deployment
 from ha_counter.errors import CommandError
 from ha_counter.kube.cluster import Object
-from ha_counter.kube.objects import list_pods, named, selector_of
+from ha_counter.kube.objects import list_pods, named, selector_of, variables_of
 from ha_counter.names import Workload
 from service.holds import Hold, HoldReason
 
 # Only the replicas of releases that know the hold have this environment variable.
 _HOLD_AFTER_LOSS = "HOLD_AFTER_LOSS"
 
-
-def read(deployment: Deployment) -> tuple[Hold | None, int]:
-    """Return the hold, or None if there is none, and the count epoch. Raises CommandError."""
-    answer = json.loads(_call(deployment, "GET"))
-    hold = answer["hold"]
-    return hold and Hold(hold["since"], HoldReason(hold["reason"])), answer["count_epoch"]
+_OLD_REPLICAS = (
+    "this command needs replicas of 3.1.0 or later. Upgrade the deployment, which also works on hold, or use the "
+    "command of its release"
+)
 
 
-def begin(deployment: Deployment) -> None:
-    """Put counting on hold. Raises CommandError."""
-    _call(deployment, "PUT")
+@dataclass(frozen=True)
+class Decision:
+    """The last hold or resume, as the command has read it. A request that names it fails if there is a later one.
+
+    `revision` is None if the replica runs 3.0.0, which can only begin an operator's hold for this command.
+    """
+
+    hold: Hold | None
+    count_epoch: int
+    revision: int | None
+
+    @property
+    def reasons(self) -> tuple[HoldReason, ...]:
+        return self.hold.reasons if self.hold else ()
 
 
-def end(deployment: Deployment, count_epoch: int) -> None:
-    """Resume counting. Raises CommandError, also if another count epoch has begun."""
-    _call(deployment, "DELETE", f"?count_epoch={count_epoch}")
+def read(deployment: Deployment) -> Decision:
+    """Return the current decision. Raises CommandError."""
+    return _parse(_call(deployment, "GET"))
+
+
+def require_current_replicas(decision: Decision) -> None:
+    """Raise CommandError if the replica is too old to refuse a late request, or to tell two reasons apart."""
+    if decision.revision is None:
+        raise CommandError(_OLD_REPLICAS)
+
+
+def begin_manual(deployment: Deployment, decision: Decision) -> None:
+    """Begin an operator's hold. Raises CommandError, also if the decision is out of date."""
+    _call(deployment, "PUT", _query(decision))
+
+
+def begin(deployment: Deployment, decision: Decision, reason: HoldReason) -> Decision:
+    """Begin a hold with this reason, and return the new decision. Raises CommandError, as `begin_manual` does."""
+    require_current_replicas(decision)
+    if body := _call(deployment, "PUT", _query(decision, reason)):
+        return _parse(body)
+    raise CommandError(_OLD_REPLICAS)  # during an upgrade, each request may reach another release
+
+
+def end(deployment: Deployment, decision: Decision, reason: HoldReason | None = None) -> None:
+    """End the hold with this reason, or else all holds. Raises CommandError, also if the decision is out of date."""
+    require_current_replicas(decision)
+    _call(deployment, "DELETE", _query(decision, reason))
+
+
+def _parse(body: bytes) -> Decision:
+    answer, hold = json.loads(body), None
+    if fields := answer["hold"]:
+        first, *others = map(HoldReason, [fields["reason"], *fields.get("other_reasons", ())])
+        hold = Hold(fields["since"], first, tuple(others))
+    return Decision(hold, answer["count_epoch"], answer.get("revision"))
+
+
+def _query(decision: Decision, reason: HoldReason | None = None) -> str:
+    parameters = {"count_epoch": decision.count_epoch, "revision": decision.revision, "reason": reason}
+    return "?" + urlencode({name: value for name, value in parameters.items() if value is not None})
 
 
 def _call(deployment: Deployment, method: str, query: str = "") -> bytes:
@@ -43,14 +92,14 @@ def _call(deployment: Deployment, method: str, query: str = "") -> bytes:
 def print_advice(deployment: Deployment) -> None:
     """Say so if counting is known to be on hold, and what to do."""
     with suppress(CommandError):
-        if hold := read(deployment)[0]:
+        if hold := read(deployment).hold:
             print(deployment.complete_commands(hold.advice()), file=sys.stderr)
 
 
 def is_automatic(deployment: Deployment) -> bool:
     """Return whether a loss or another history puts counting on hold. Without replicas, assume the default."""
     counter = deployment.kube.get(named("Deployment", deployment.namespace, "counter-deployment"))
-    return counter is None or _variables(counter["spec"]["template"]).get(_HOLD_AFTER_LOSS) == "true"
+    return counter is None or variables_of(counter["spec"]["template"]).get(_HOLD_AFTER_LOSS) == "true"
 
 
 def describe_loss(deployment: Deployment) -> str:
@@ -69,10 +118,4 @@ def replicas_that_ignore(deployment: Deployment) -> list[str]:
 def _knows_hold(deployment: Deployment, pod: Object) -> bool:
     with suppress(CommandError):  # ask the replica first, because its image may be older than its pod template
         return "hold" in replicas.status_of(deployment.kube, pod)
-    return _HOLD_AFTER_LOSS in _variables(pod)
-
-
-def _variables(pod: Object) -> dict[str, str | None]:
-    """Return the environment variables of a pod or a pod template."""
-    containers = pod["spec"]["containers"]
-    return {variable["name"]: variable.get("value") for each in containers for variable in each.get("env", [])}
+    return _HOLD_AFTER_LOSS in variables_of(pod)

@@ -6,6 +6,7 @@ from cli.__main__ import main
 from tests.app.fake_http_server import Answer, FakeHttpServer
 from tests.cli.deployed.fake_backup import FakeBackup
 from tests.cli.deployed.fake_deployment import FakeDeployment, serve_backup
+from tests.cli.deployed.in_memory_replica import in_memory_replica
 from tests.command_fixtures import *  # noqa: F403
 from tests.servers import close_servers  # noqa: F401
 
@@ -27,6 +28,12 @@ def backup(kube, tmp_path):
     backup = FakeBackup(tmp_path)
     kube.add_pod("etcd-backup", serve_backup(backup))
     return backup
+
+
+@pytest.fixture
+def replica(kube, monkeypatch):
+    with in_memory_replica(kube, monkeypatch) as replica:
+        yield replica
 
 
 @pytest.fixture

@@ -1,36 +1,36 @@
-"""`hold` and `resume` with fake replicas. tests/members runs them with real ones."""
+"""`hold` and `resume` with a real replica, but without real members. tests/members runs them with those."""
 
 from unittest.mock import Mock
 
 import pytest
 
+from cli.deployed import replicas
+from ha_counter.errors import CommandError
 from ha_counter.kube.objects import named
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
 from tests.cli.deployed.fake_deployment import NAMESPACE
+from tests.cli.deployed.in_memory_replica import COUNT_EPOCH
 from tests.terminal import answer_questions
 
-ON_HOLD = json_answer({"hold": {"since": 1_800_000_000, "reason": "loss"}, "count_epoch": 1_800_000_000})
-RESUME = "DELETE /hold?count_epoch=1800000000"
+LOSS, MANUAL = "increments may have been lost", "an operator has stopped it"
 
 
-@pytest.fixture
-def replica(kube):
-    """The only replica, which is on hold."""
-    answers = {"GET /status": json_answer({"hold": None}), "GET /fetch": json_answer({"value": 12})}
-    answers |= {"GET /hold": ON_HOLD, "PUT /hold": Answer(), RESUME: Answer()}
-    with FakeHttpServer(answers) as server:
-        kube.add_pod("counter", server.port)
-        yield server
-
-
-def changes(replica):
-    return [request for request in replica.requests if not request.startswith("GET")]
+def at_prompt(monkeypatch, action):
+    """Call `action` while the next prompt waits, and then confirm."""
+    answer_questions(monkeypatch, "y")
+    monkeypatch.setattr("builtins.input", lambda _: (action(), "y")[1])
 
 
 def test_hold_says_how_to_resume(run, replica, capsys):
+    assert (run("hold"), replica.reasons) == (0, ["manual"])
+    assert capsys.readouterr().out.startswith("counting is on hold; to continue, run `ha-counter resume --context")
+
+
+def test_hold_names_an_earlier_hold(run, replica, capsys):
+    replica.put_on_hold("loss")
+
     assert run("hold") == 0
-    assert changes(replica) == ["PUT /hold"]
-    assert "run `ha-counter resume --context" in capsys.readouterr().out
+    assert f"because {LOSS}. Raise the counters" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("is_stopping", [False, True])
@@ -43,7 +43,7 @@ def test_hold_fails_if_any_replica_ignores_it(run, kube, replica, capsys, is_sto
         assert run("hold") == 1
 
     assert "would ignore the hold: counter-2." in capsys.readouterr().err
-    assert changes(replica) == []
+    assert replica.reasons == []
 
 
 @pytest.mark.parametrize(("env", "code"), [({"HOLD_AFTER_LOSS": "false"}, 0), ({}, 1)])
@@ -54,72 +54,255 @@ def test_unreachable_replica_is_judged_by_its_pod(run, kube, env, code):
         assert run("hold") == code
 
 
-def test_unconfirmed_hold_fails(run, replica, capsys):
-    replica.answers["PUT /hold"] = Answer(b'{"description": "etcd did not confirm the change"}', 503)
+def test_unconfirmed_hold_fails(run, replica, monkeypatch, capsys):
+    transact = replica.store.transact
+
+    def lose_reply_to_decision(request):
+        replica.store.loses_replies = any(each.request_put.key == b"resumed" for each in request.success)
+        return transact(request)
+
+    monkeypatch.setattr(replica.store, "transact", lose_reply_to_decision)
 
     assert run("hold") == 1
     output = capsys.readouterr()
-    assert (output.out, "etcd did not confirm the change. See `ha-counter status" in output.err) == ("", True)
+    assert (output.out, "the reply was lost. See `ha-counter status" in output.err) == ("", True)
 
 
-@pytest.mark.parametrize(("answer", "code", "expected"), [("y", 0, [RESUME]), ("", 1, [])])
-def test_resume_shows_totals_and_asks(run, replica, monkeypatch, answer, code, expected):
+@pytest.mark.parametrize(("answer", "code", "reasons"), [("y", 0, []), ("", 1, ["loss"])])
+def test_resume_shows_totals_and_asks(run, replica, monkeypatch, answer, code, reasons):
+    replica.put_on_hold("loss")
     questions = answer_questions(monkeypatch, answer)
 
-    assert (run("resume"), changes(replica)) == (code, expected)
-    assert questions[0].startswith("Counting is on hold since 2027-01-15 08:00:00 UTC, because increments may have")
+    assert (run("resume"), replica.reasons) == (code, reasons)
+    assert questions[0].startswith(f"Counting is on hold since 2027-01-15 08:00:00 UTC, because {LOSS}")
     assert "credit-notes  351" in questions[0]
     assert "Have you raised" in questions[0]
 
 
-def test_resume_needs_terminal_or_yes(run, replica):
-    assert (run("resume"), changes(replica)) == (1, [])
-    assert (run("resume", "--yes"), changes(replica)) == (0, [RESUME])
+def test_operators_hold_needs_no_raise(run, replica, monkeypatch):
+    run("hold")
+    questions = answer_questions(monkeypatch, "y")
+
+    assert (run("resume"), replica.reasons) == (0, [])
+    assert ("raised" in questions[0], questions[0].endswith("Resume counting? [y/N] ")) == (False, True)
 
 
-def test_resume_without_hold_changes_nothing(run, replica, capsys):
-    replica.answers["GET /hold"] = json_answer({"hold": None, "count_epoch": 1})
+@pytest.mark.parametrize("reason", ["loss", "manual", "restore"])
+def test_resume_needs_terminal_or_yes(run, replica, reason):
+    replica.put_on_hold(reason)
 
-    assert (run("resume"), changes(replica)) == (0, [])
-    assert capsys.readouterr().out == "counting is not on hold\n"
+    assert (run("resume"), replica.reasons) == (1, [reason])
+    assert (run("resume", "--yes"), replica.reasons) == (0, [])
 
 
-BUCKET = {"url": "s3://numbers", "age": None, "problem": None, "read_only": False}
-BUCKET |= {"is_readable": True, "has_other_history": False}
+@pytest.mark.usefixtures("replica")
+def test_resume_without_hold_says_so(run, capsys):
+    assert (run("resume"), capsys.readouterr().out) == (0, "counting is not on hold\n")
+
+
+@pytest.mark.parametrize("is_loss_first", [True, False])
+def test_only_a_person_ends_two_holds(run, replica, monkeypatch, capsys, is_loss_first):
+    steps = [lambda: run("hold"), replica.lose_increments]
+    for step in reversed(steps) if is_loss_first else steps:
+        step()
+
+    assert (run("resume", "--yes"), replica.reasons) == (1, ["loss", "manual"])
+    assert f"because {LOSS}, and because {MANUAL}. First make sure" in capsys.readouterr().err
+
+    questions = answer_questions(monkeypatch, "y")
+    assert (run("resume"), replica.reasons) == (0, [])
+    assert "This also ends the operator's hold.\nHave you raised" in questions[0]
+
+
+@pytest.mark.parametrize("commands", [[["resume", "--yes"], ["hold"]], [["hold"]]], ids=["new hold", "second hold"])
+def test_waiting_prompt_ends_no_later_hold(run, replica, monkeypatch, capsys, commands):
+    run("hold")
+    at_prompt(monkeypatch, lambda: [run(*words) for words in commands])
+
+    assert (run("resume"), replica.reasons) == (1, ["manual"])
+    assert "the hold has changed" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
-    ("reason", "bucket", "code", "text"),
+    ("earlier", "late", "later", "reasons"),
     [
-        ("loss", {}, 0, "takes the bucket s3://numbers over. Any other deployment of this count will then stop"),
-        ("loss", {"age": 1.5}, 0, ""),
-        ("loss", {"read_only": True}, 0, ""),
-        ("loss", {"has_other_history": True}, 1, "To drop the other history"),
-        ("loss", {"has_other_history": True, "is_readable": False}, 0, "takes the bucket"),
-        ("loss", None, 0, "If it has a bucket, this deployment takes that over"),
-        ("bucket", {"has_other_history": True}, 1, "`ha-counter restore latest --context prod"),
-        ("bucket", {"is_readable": False, "problem": "the keys are refused"}, 1, "now: the keys are refused"),
-        ("bucket", None, 1, "the backup service must answer"),
-        ("bucket", {}, 0, "takes the bucket"),
+        (["hold"], "resume", ["resume", "hold"], ["manual"]),
+        (["hold"], "resume", ["hold"], ["manual"]),
+        ([], "hold", ["hold", "resume"], []),
+        ([], "hold", ["resume"], []),
     ],
 )
-def test_resume_depends_on_the_bucket(run, kube, replica, backup, capsys, reason, bucket, code, text):
-    hold = {"since": 1_800_000_000, "reason": reason}
-    replica.answers["GET /hold"] = json_answer({"hold": hold, "count_epoch": 1_800_000_000})
-    kube.put(named("Deployment", NAMESPACE, "etcd-backup"))
-    overview = backup.overview("") | {"offsite": BUCKET | (bucket or {})}
-    backup.overview = Mock(return_value=overview, side_effect=OSError if bucket is None else None)
+def test_late_request_is_refused(run, replica, monkeypatch, earlier, late, later, reasons):
+    call, stuck = replicas.call, []
 
-    assert (run("resume", "--yes"), changes(replica)) == (code, [] if code else [RESUME])
-    error = capsys.readouterr().err
-    assert text in error if text else "bucket" not in error
+    def run_all(*commands):
+        return [run(command, *["--yes"] * (command == "resume")) for command in commands]
+
+    def hang_on_changes(kube, namespace, method, path):
+        if method == "GET":
+            return call(kube, namespace, method, path)
+        stuck.append((method, path))
+        raise CommandError("timed out")
+
+    run_all(*earlier)
+    with monkeypatch.context() as patch:
+        patch.setattr(replicas, "call", hang_on_changes)
+        assert run_all(late) == [1]
+    run_all(*later)
+
+    assert (replica.send(*stuck[0]).status_code, replica.reasons) == (409, reasons)
+
+
+def test_replica_of_3_0_0_can_only_be_held(run, kube, capsys):
+    on_hold = json_answer({"hold": {"since": 5, "reason": "loss"}, "count_epoch": 5})
+    with FakeHttpServer({"GET /status": on_hold, "GET /hold": on_hold, "PUT /hold?count_epoch=5": Answer()}) as old:
+        kube.add_pod("counter", old.port)
+
+        assert (run("hold"), run("resume", "--yes")) == (0, 1)
+
+    assert "Upgrade the deployment" in capsys.readouterr().err
+    assert [request for request in old.requests if "GET" not in request] == ["PUT /hold?count_epoch=5"]
 
 
 @pytest.mark.usefixtures("backup")
 def test_restore_ends_with_advice_only_on_hold(run, replica, capsys):
     assert run("restore", "latest", "--yes") == 0
+    assert "on hold" not in capsys.readouterr().err
+
+    replica.put_on_hold("loss")
+    assert run("restore", "latest", "--yes") == 0
     assert capsys.readouterr().err.endswith(f"Then run `ha-counter resume --context prod --namespace {NAMESPACE}`.\n")
 
-    del replica.answers["GET /hold"]  # as in 2.0.0
-    assert run("restore", "latest", "--yes") == 0
-    assert "on hold" not in capsys.readouterr().err
+
+# With a bucket
+
+COUNTED_UNTIL = COUNT_EPOCH + 60
+WRITER = {"is_writer": True}
+OTHER_HISTORY = {"has_other_history": True}
+UNREADABLE = {"is_readable": False, "problem": "the keys are refused"}
+
+
+def takeover(*, is_complete=True, counted_until=None, count_epoch=COUNT_EPOCH):
+    return {"takeover": {"is_complete": is_complete, "counted_until": counted_until, "count_epoch": count_epoch}}
+
+
+@pytest.fixture
+def bucket(kube, backup, monkeypatch):
+    """Return the status of a bucket that this deployment has continued from. Tests may change it."""
+    for name in ("_TIMEOUT", "_PROBLEM_TIMEOUT", "_POLL_INTERVAL"):
+        monkeypatch.setattr(f"cli.takeover.{name}", 0)
+    template = {"spec": {"containers": [{"env": [{"name": "OFFSITE_URL", "value": "s3://numbers"}]}]}}
+    kube.put({**named("Deployment", NAMESPACE, "etcd-backup"), "spec": {"template": template}})
+    status = {"url": "s3://numbers", "age": None, "problem": None, "read_only": False, "is_readable": True}
+    status |= {"has_other_history": False, "is_writer": False, "takeover": None}
+    backup.overview = Mock(return_value=backup.overview("") | {"offsite": status})
+    return status
+
+
+@pytest.mark.parametrize(
+    ("reason", "status", "text"),
+    [
+        ("loss", OTHER_HISTORY, "To drop the other history"),
+        ("bucket", OTHER_HISTORY, "`ha-counter restore latest --context prod"),
+        ("bucket", UNREADABLE, "now: the keys are refused"),
+        ("bucket", None, "the backup service must answer"),
+    ],
+)
+@pytest.mark.parametrize("commands", [[], ["hold"]])
+def test_other_history_refuses_resume(
+    run, replica, backup, bucket, monkeypatch, capsys, commands, reason, status, text
+):
+    replica.put_on_hold(reason)
+    for command in commands:
+        run(command)
+    bucket |= status or {}
+    backup.overview.side_effect = None if status else OSError
+    answer_questions(monkeypatch, "y")
+
+    assert (run("resume"), replica.reasons[:1]) == (1, [reason])
+    assert text in capsys.readouterr().err
+
+
+def test_bucket_is_checked_again_after_prompt(run, replica, bucket, monkeypatch):
+    replica.put_on_hold("loss")
+    bucket |= WRITER
+    at_prompt(monkeypatch, lambda: bucket.update(OTHER_HISTORY))
+
+    assert (run("resume"), replica.reasons) == (1, ["loss"])
+
+
+@pytest.mark.parametrize(
+    ("reason", "status"),
+    [("loss", WRITER), ("loss", WRITER | UNREADABLE), ("loss", {"read_only": True}), ("manual", {}), ("bucket", {})],
+)
+def test_resume_without_takeover_does_not_wait(run, replica, bucket, capsys, reason, status):
+    replica.put_on_hold(reason)
+    bucket |= status
+
+    assert (run("resume", "--yes"), replica.reasons) == (0, [])
+    assert "over" not in capsys.readouterr().err
+
+
+def test_takeover_waits_on_hold(run, replica, bucket, monkeypatch, capsys):
+    replica.put_on_hold("loss")
+    seen, statuses = [], [takeover(count_epoch=1), takeover(is_complete=False), takeover()]
+
+    def next_status(_):
+        seen.append(replica.reasons)
+        bucket.update(statuses.pop(0))
+
+    monkeypatch.setattr("cli.takeover._TIMEOUT", 600)
+    monkeypatch.setattr("cli.takeover.time", Mock(monotonic=lambda: 0, sleep=next_status))
+
+    assert (run("resume", "--yes"), seen, replica.reasons) == (0, [["takeover"]] * 3, [])
+    assert "take the bucket over: done" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("status", "text"),
+    [
+        (takeover(counted_until=COUNTED_UNTIL), "until at least 2027-01-15 08:01:00 UTC"),
+        (takeover(is_complete=False), "can't show whether another deployment has counted: timed out"),
+        (UNREADABLE, "can't show whether another deployment has counted: the keys are refused"),
+        (None, "can't show whether another deployment has counted: etcd-backup"),
+    ],
+)
+def test_doubt_refuses_only_the_first_resume(run, replica, backup, bucket, capsys, status, text):
+    replica.put_on_hold("loss")
+    bucket |= status or {}
+    backup.overview.side_effect = None if status else OSError
+
+    assert (run("resume", "--yes"), replica.reasons) == (1, ["overlap"])
+    error = capsys.readouterr().err
+    assert (text in error, "collect the highest numbers and raise the counters again" in error) == (True, True)
+    assert (run("resume", "--yes"), replica.reasons) == (0, [])
+
+
+def test_interrupted_takeover_is_checked_again(run, replica, bucket, monkeypatch, capsys):
+    replica.put_on_hold("loss")
+    with monkeypatch.context() as patch:
+        patch.setattr("cli.takeover.bucket_status", Mock(side_effect=KeyboardInterrupt))
+        with pytest.raises(KeyboardInterrupt, match="counting stays on hold"):
+            run("resume", "--yes")
+    assert replica.reasons == ["takeover"]
+    bucket |= WRITER | takeover(counted_until=COUNTED_UNTIL)
+
+    assert (run("resume", "--yes"), replica.reasons) == (1, ["overlap"])
+
+
+def test_refused_takeover_keeps_operators_hold(run, replica, bucket, monkeypatch):
+    replica.put_on_hold("loss")
+    run("hold")
+    bucket |= takeover(counted_until=COUNTED_UNTIL)
+    answer_questions(monkeypatch, "y")
+
+    assert (run("resume"), run("resume", "--yes"), replica.reasons) == (1, 1, ["overlap", "manual"])
+
+
+def test_prompt_begins_with_other_deployment(run, replica, bucket, monkeypatch):
+    replica.put_on_hold("loss")
+    bucket |= takeover(is_complete=False, counted_until=COUNTED_UNTIL)
+    questions = answer_questions(monkeypatch, "n")
+
+    assert (run("resume"), replica.reasons) == (1, ["loss"])
+    assert questions[0].startswith("Another deployment is counting")

@@ -89,6 +89,10 @@ class Operator:
     def resume(self, context):
         return self.run(script(*blocks(RUNBOOK, "Resume counting"), CONTEXT=context, **PLACEHOLDERS))
 
+    def resume_too_early(self, context):
+        """Run the runbook's `resume`, which must fail."""
+        return self.run("! " + script(*blocks(RUNBOOK, "Resume counting"), CONTEXT=context, **PLACEHOLDERS))
+
     def merge(self, keep, drop):
         """Merge two deployments of which NEW counts, while a client sends increments to both."""
         with taking_receipts(NEW, OLD) as values:
@@ -210,8 +214,8 @@ def count_in_both_clusters(operator):
     wait_for("the copy's check of the bucket", lambda: bucket_of(NEW).get("awaits_resume"))
     assert (increment(OLD, "orders", "old", by=290), increment(OLD, "refunds", "old", by=3)) == (300, 3)
     wait_until_uploaded(OLD)
-    prompt = operator.resume(NEW)
-    assert ("increments may have been lost" in prompt, f"takes the bucket s3://{BUCKET} over" in prompt) == (True, True)
+    assert "another deployment has counted" in operator.resume_too_early(NEW)
+    operator.resume(NEW)  # without the raise, so that the two histories differ
     assert (increment(NEW, "orders", "new"), increment(NEW, "invoices", "new", by=20)) == (11, 20)
     wait_until_uploaded(NEW)
     assert wait_for("the hold", lambda: counter_in(OLD).get_json("/status")["hold"])["reason"] == "bucket"
@@ -223,6 +227,41 @@ def assert_merged(cluster):
     assert [increment(cluster, *retry) for retry in retries] == [10, 11, 20]
     wait_until_uploaded(cluster)
     assert bucket_of(cluster)["problem"] is None
+
+
+@pytest.mark.long
+def test_failover_with_old_client_gives_no_duplicate(operator):
+    """Nobody puts OLD on hold, and one client keeps its address. The operator follows the runbook and the messages."""
+    operator.make_up(OLD)
+    count_before_failover()
+    keys, values, finished = itertools.count(), [], threading.Event()
+
+    def count_in_old():
+        while not finished.wait(0.1):
+            if response := try_increment(OLD, "orders", f"old-{next(keys)}"):
+                values.append(response.json()["value"])
+
+    def raise_counters():
+        (operator.checkout / "highest.csv").write_text(f"orders,{max(values)}\n")
+        [command] = [each for each in blocks(RUNBOOK, "Raise the counters") if "ha-counter raise" in each]
+        command = script(command, CONTEXT=NEW, **PLACEHOLDERS)
+        operator.run(command.replace("highest.csv", str(operator.checkout / "highest.csv")))
+
+    with ThreadPoolExecutor() as threads:
+        client = threads.submit(count_in_old)
+        try:
+            operator.make_up(NEW)
+            wait_for("the copy's check of the bucket", lambda: bucket_of(NEW).get("awaits_resume"))
+            raise_counters()
+            assert "another deployment has counted" in operator.resume_too_early(NEW)
+            raise_counters()
+            operator.resume(NEW)
+            first = increment(NEW, "orders", "new")
+        finally:
+            finished.set()
+    client.result()
+
+    assert first == max(values) + 1
 
 
 def test_new_deployment_gets_count_of_old_one(operator):

@@ -16,7 +16,9 @@ def hold(running: RunningReplica) -> None:
 
 
 def resume(running: RunningReplica) -> None:
-    _call(running, "DELETE", f"/hold?count_epoch={running.replica.count_epoch}")
+    """End any hold at once, without the command's checks of the bucket."""
+    decision = _call(running, "GET", "/hold").json()
+    _call(running, "DELETE", f"/hold?count_epoch={decision['count_epoch']}&revision={decision['revision']}")
 
 
 def assert_no_hold(replicas: Sequence[RunningReplica], answers: Iterable[Answer] = ()) -> None:

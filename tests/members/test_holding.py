@@ -3,11 +3,14 @@
 from contextlib import ExitStack
 
 import pytest
+import requests
 
 from chaos.history import answered, examine
-from tests.members.cluster import wait_until
+from tests.e2e.commands import checkout_of
+from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.load import total_of
 from tests.members.operators import clients_of, operator_of_new_replica
+from tests.members.replica_process import replica_process
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("programs_on_path")]
 
@@ -159,22 +162,30 @@ def test_never_holds_only_on_command(cluster, start, tmp_path):
     assert operator.increment("") == 2
 
 
-def test_snapshot_and_export_carry_the_hold(cluster, start_backup, tmp_path):
-    backup, files = start_backup(cluster.endpoints), []
-
-    def export(name):
-        export_name = backup.export(name)["name"]
-        files.append(backup.exported[export_name].copy(tmp_path / f"{len(files)}.db"))
-
-    wait_until(lambda: backup.summary.snapshot_age() is not None, "there is a snapshot without the hold")
+def test_export_leaves_the_hold_behind(cluster, start_backup, tmp_path):
+    """So a script can resume after a move or a merge, for which the other deployment has to be on hold."""
+    backup = start_backup(cluster.endpoints)
+    wait_until(lambda: backup.summary.snapshot_age() is not None, "there is a snapshot")
     with operator_of_new_replica(cluster) as operator:
         assert operator.run("hold")[0] == 0
-    export("latest")
-    export(backup.take_snapshot("request").name)
+    export_name = backup.export("latest")["name"]
+    file = backup.exported[export_name].copy(tmp_path / "export.db")
     backup.close()
 
-    for epoch, file in enumerate(files, 2):
-        cluster.restart_from_snapshot(file, epoch, back=True)
-        # This replica remembers nothing, and the new count epoch alone does not stop it.
-        with operator_of_new_replica(cluster, HOLD_AFTER_LOSS="false") as operator:
-            assert_refuses(operator, MANUAL)
+    cluster.restart_from_snapshot(file, 2, back=True)
+
+    with operator_of_new_replica(cluster) as operator:
+        assert_refuses(operator, LOSS)
+        assert operator.run("resume", "--yes")[0] == 0
+        assert operator.increment("") == 1
+
+
+def test_release_3_0_0_keeps_every_hold(cluster, tmp_path):
+    app = checkout_of("ad2c0482", tmp_path) / "app"
+    with replica_process(cluster, app) as url:
+        count_epoch = requests.get(f"{url}/fetch", timeout=TIMEOUT).headers["X-Count-Epoch"]
+        for marks in ("bucket", "takeover", "overlap", "restore", "bucket manual", "manual overlap", ""):
+            cluster.etcdctl("put", "resumed", f"1 {count_epoch} {marks}")
+            cluster.etcdctl("del", "--prefix", "w/")
+            response = requests.post(f"{url}/increment", timeout=TIMEOUT)
+            assert ("Counting is on hold" in response.text) == bool(marks), response.text

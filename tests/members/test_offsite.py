@@ -55,6 +55,7 @@ def start(start_backup, garage, monkeypatch):
     """
     monkeypatch.setattr(offsite, "INTERVAL", 0.1)
     monkeypatch.setattr(offsite, "CHECK_INTERVAL", 0.3)
+    monkeypatch.setattr(offsite, "RETRY_INTERVAL", 0.3)
     monkeypatch.setattr(offsite, "MAX_STARTUP_WAIT", 600)
     monkeypatch.setattr("etcd.client.CALL_TIMEOUT", 5.0)
 
@@ -107,7 +108,7 @@ class Running:
     def hold_reason(self):
         """Return the reason with which a backup service has put counting on hold, or None if none has."""
         pairs = self.etcd.read(RangeRequest(key=keys.RESUMED)).kvs
-        return parse_acceptance(pairs[0].value).reason if pairs else None
+        return next(iter(parse_acceptance(pairs[0].value).marks), None) if pairs else None
 
     def close(self):
         self.etcd.close()
@@ -391,7 +392,7 @@ def test_other_stack_neither_continues_nor_writes(running, start, objects):
     assert_no_epoch_begins_empty(waiting)
     revision = running.write(invoices=2)
     wait_until(lambda: counting.overview()["log"]["complete_to"] >= revision, "the journal has it")
-    counting._offsite._upload_journal()
+    counting._offsite._exchange_journal()
     assert objects.list().collect() == before
 
 
@@ -421,11 +422,27 @@ def test_other_history_stops_uploads_until_deleted(running, objects, other_objec
     before = objects.list().collect()
     revision = running.write(invoices=2)
     wait_until(lambda: running.backup.overview()["log"]["complete_to"] >= revision, "the journal has it")
-    running.backup._offsite._upload_journal()
+    running.backup._offsite._exchange_journal()
     assert objects.list().collect() == before
     assert bucket_of(running.backup)["last_epoch"] == 9
     objects.delete(other_object)
     wait_until_copied(running.backup)
+
+
+def test_last_increments_reach_bucket_after_hold(running, objects, monkeypatch):
+    hold = offsite.hold_for_other_history
+
+    def count_and_hold(*arguments):
+        monkeypatch.setattr(offsite, "hold_for_other_history", hold)
+        running.write(invoices=2)
+        hold(*arguments)
+
+    monkeypatch.setattr(offsite, "hold_for_other_history", count_and_hold)
+
+    objects.put(OTHER_PIECE, b"")
+
+    wait_for_problem(running.backup, "another deployment is counting")
+    assert running.own_totals(running.backup.totals_in_bucket())["invoices"] == 2
 
 
 def test_hold_never_only_reports_other_history(running, start, objects):

@@ -69,6 +69,11 @@ class StoredSnapshot(StoredObject):
     owner: str  # PROJECT/STACK
 
 
+@dataclass(frozen=True)
+class StoredPiece(StoredObject):
+    uploaded_at: float  # a Unix time, by the server's clock
+
+
 class Bucket:
     """A client for the configured bucket and prefix. Thread-safe. All methods raise OffsiteError."""
 
@@ -108,12 +113,12 @@ class Bucket:
         ]
         return sorted(snapshots, key=lambda snapshot: snapshot.version, reverse=True)
 
-    def pieces(self, after: DataVersion) -> Iterator[StoredObject]:
+    def pieces(self, after: DataVersion) -> Iterator[StoredPiece]:
         """Yield the pieces of the journal that have changes after this version, the oldest first."""
         self._detect_virtual_host()
         for each in self._list("journal", DataVersion(after.epoch, after.revision + 1)):
             if name := _PIECE_NAME.fullmatch(each["path"]):
-                yield StoredObject(name[0], *_parse(name))
+                yield StoredPiece(name[0], *_parse(name), each["last_modified"].timestamp())
 
     def newest_object(self, newest_snapshot: StoredSnapshot | None) -> StoredObject | None:
         """Return an object from the bucket's latest epoch, or None if the bucket is empty.

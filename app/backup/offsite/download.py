@@ -121,7 +121,7 @@ class Downloader:
             with self._write_lock:
                 add_file(self._snapshots.folder, cluster, after.revision, file)
 
-    def _pieces_after(self, cluster: int, after: DataVersion) -> list[StoredObject]:
+    def _pieces_after(self, cluster: int, after: DataVersion) -> Sequence[StoredObject]:
         """Return the journal pieces that follow this cluster's version `after`, including pieces beyond a gap.
 
         Journal lines hold absolute totals, not deltas, so lines after a gap or from later epochs are still correct.

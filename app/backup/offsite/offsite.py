@@ -3,7 +3,7 @@
 While etcd is reachable, the backup service uploads to the bucket. Otherwise it checks the bucket for newer data.
 
 Of two deployments with one bucket, only one counts. A deployment takes the bucket over only once an operator has
-resumed it, and the other deployment then puts itself on hold.
+run `resume`, and the other deployment then puts itself on hold (`takeover.py`).
 """
 
 import math
@@ -22,6 +22,7 @@ from backup.offsite.download import Downloader
 from backup.offsite.errors import OffsiteError, Reason
 from backup.offsite.history import History
 from backup.offsite.hold import hold_for_other_history
+from backup.offsite.takeover import Takeover
 from backup.problems import FAILURES, Problems
 from backup.settings import Settings
 from backup.snapshots import Snapshot, Snapshots
@@ -34,9 +35,15 @@ from service.advice import add_flags
 # duration of one upload.
 INTERVAL = 3.0
 
-# Seconds between checks of the bucket's newest snapshot, which another deployment may have uploaded. It is also the
-# delay before a failed snapshot upload is retried, because snapshots can be large.
-CHECK_INTERVAL = 60.0
+# Seconds between checks of the bucket's newest objects, which another deployment may have uploaded.
+CHECK_INTERVAL = 10.0
+
+# Seconds that another deployment needs to stop: until its next check is due, until its thread's next iteration, and
+# for its requests to the bucket and to etcd.
+STOP_TIME = CHECK_INTERVAL + INTERVAL + 5.0
+
+# Seconds before a failed snapshot upload is retried. It is long, because snapshots can be large.
+RETRY_INTERVAL = 60.0
 
 # Upload a new snapshot when the bucket's newest one reaches this age, even if nothing was counted. That way, a
 # lifecycle rule that expires old objects always leaves a snapshot.
@@ -80,6 +87,7 @@ class Offsite:
         self._problems = problems
         self._started_at = self._uploads_due_at = time.monotonic()
         self._awaits_resume = False
+        self._takeover: Takeover | None = None
         self._next_check = self._next_upload = 0.0
         self._newest: StoredSnapshot | None = None  # the bucket's newest snapshot, as of the last listing
         self._newest_object: StoredObject | None = None  # `_newest`, or a journal piece from a later epoch
@@ -91,7 +99,7 @@ class Offsite:
     def start(self, stopping: threading.Event) -> None:
         """Start the threads. Call this only after the volume has been read."""
         self._started_at = self._uploads_due_at = time.monotonic()
-        for kind, work in ((_SNAPSHOTS, self._exchange_snapshots), (_JOURNAL, self._upload_journal)):
+        for kind, work in ((_SNAPSHOTS, self._exchange_snapshots), (_JOURNAL, self._exchange_journal)):
             threading.Thread(target=self._run_repeatedly, args=(kind, work, stopping), name=kind, daemon=True).start()
 
     def note_record(self, cluster: int, epoch: int) -> None:
@@ -116,6 +124,8 @@ class Offsite:
             "problem": self._problem(),
             "read_only": self._is_read_only,
             "awaits_resume": self._awaits_resume,
+            "is_writer": bool(self._allowed_cluster),
+            "takeover": self._takeover and self._takeover.status(),
             "last_epoch": self._newest_object.version.epoch if self._newest_object else 0,
             "may_have_count": self._may_have_count,
             "has_other_history": self._other_history() is not None,
@@ -196,6 +206,7 @@ class Offsite:
 
     def _check_bucket_or_hold(self, cluster: int) -> None:
         """Call `_check_bucket`. If that finds another history of this stack, put counting on hold."""
+        was_writer = self._allowed_cluster == cluster
         try:
             self._check_bucket()
         except OffsiteError:
@@ -203,7 +214,15 @@ class Offsite:
             if self._holds_after_loss and self._is_readable and self._newest and self._other_history():
                 self._awaits_resume = False  # a resume is refused now
                 hold_for_other_history(self._follower.etcd, cluster)
+                if was_writer:
+                    self._upload_last_increments(cluster)
             raise
+
+    def _upload_last_increments(self, cluster: int) -> None:
+        """Upload what was counted just before the hold. It may be all that the new writer has to learn about."""
+        self._follower.catch_up()
+        if (complete := self._follower.last_complete) and complete.cluster == cluster:
+            self._upload_backlog(complete)
 
     def _needs_resume(self, current: CountAtRevision) -> bool:
         """Return whether uploads have to wait for an operator, because they could stop another deployment.
@@ -321,22 +340,31 @@ class Offsite:
             file = self._snapshots.path(snapshot.name)
             self._newest = self._newest_object = self._bucket.add_snapshot(snapshot, file)
         except FAILURES:
-            self._next_upload = time.monotonic() + CHECK_INTERVAL
+            self._next_upload = time.monotonic() + RETRY_INTERVAL
             raise
         return True
 
     # The thread for the journal
 
-    def _upload_journal(self) -> bool:
-        complete = self._follower.last_complete  # read before the backlog, so that `lines` reaches this revision
-        if complete is None or complete.cluster != self._allowed_cluster:
+    def _exchange_journal(self) -> bool:
+        complete = self._follower.last_complete  # read before the backlog, so that its lines reach this revision
+        if complete is None:
             return True
+        is_writer = complete.cluster == self._allowed_cluster
+        if is_writer:
+            self._upload_backlog(complete)
+            newest = self._newest
+            if newest and self._backlog.continues(newest.cluster, newest.version.revision):
+                self._complete_at = complete.as_of
+        if complete.count_epoch and (complete.is_taking_over if is_writer else self._awaits_resume):
+            if self._takeover is None or self._takeover.count_epoch != complete.count_epoch:
+                self._takeover = Takeover(self._bucket, self._follower.etcd, complete, STOP_TIME)
+            self._takeover.check(complete, self._newest_object)
+        return True
+
+    def _upload_backlog(self, complete: CountAtRevision) -> None:
         if lines := self._backlog.lines(complete.cluster):
             last_revision = lines[-1][0]
             content = b"".join(line for _, line in lines)
             self._bucket.add_piece(DataVersion(complete.epoch, last_revision), complete.cluster, content)
             self._backlog.remove(complete.cluster, last_revision)
-        newest = self._newest
-        if newest and self._backlog.continues(newest.cluster, newest.version.revision):
-            self._complete_at = complete.as_of
-        return True

@@ -1,31 +1,42 @@
 """Puts counting on hold, resumes it, and keeps an operator's last decision through a restore (`service/holds.py`).
 
-All functions raise ReceiptLostError and EtcdError.
+All functions raise ReceiptLostError and EtcdError. Those that take the `stored` decision fail if it has been replaced.
 """
 
 from counter.protocol.cluster import Cluster
 from counter.protocol.epoch_state import EpochState
-from etcd.acceptance import read_acceptance, replace_acceptance
+from etcd.acceptance import StoredAcceptance, read_acceptance, replace_acceptance
 from service.epochs import Epoch
 from service.holds import Acceptance, HoldReason
 
 
-def hold(state: EpochState) -> None:
-    """Put counting on hold. When this returns, nothing more is counted."""
-    stored = read_acceptance(state.cluster.transact, state.epoch)
-    new = stored.value
-    if new.reason is not HoldReason.MANUAL:  # otherwise, keep the time at which the hold began
-        new = new.followed_by(new.count_epoch, HoldReason.MANUAL)
-    replace_acceptance(state.cluster.transact, state.epoch, stored, new)
-    state.update_acceptance(new)
+def read(state: EpochState) -> StoredAcceptance:
+    return read_acceptance(state.cluster.transact, state.epoch)
 
 
-def resume(state: EpochState) -> None:
+def hold(state: EpochState, stored: StoredAcceptance, reason: HoldReason = HoldReason.MANUAL) -> StoredAcceptance:
+    """Put counting on hold, or add a reason to the hold. When this returns, nothing more is counted."""
+    if reason in (HoldReason.TAKEOVER, HoldReason.OVERLAP):
+        # These steps of `resume` accept the count epoch, which lets the backup service write to the bucket.
+        marks = stored.value.marks & {HoldReason.MANUAL} | {reason}
+        return _decide(state, stored, stored.value.followed_by(state.epoch.count_epoch, marks))
+    return _decide(state, stored, stored.value.with_mark(reason))
+
+
+def remove_reason(state: EpochState, stored: StoredAcceptance, reason: HoldReason) -> StoredAcceptance:
+    """End the hold that has this reason, but no other."""
+    return _decide(state, stored, stored.value.followed_by(stored.value.count_epoch, stored.value.marks - {reason}))
+
+
+def resume(state: EpochState, stored: StoredAcceptance) -> StoredAcceptance:
     """Accept the state's count epoch, and end any hold in it."""
-    stored = read_acceptance(state.cluster.transact, state.epoch)
-    new = stored.value.followed_by(state.epoch.count_epoch, None)
-    replace_acceptance(state.cluster.transact, state.epoch, stored, new)
+    return _decide(state, stored, stored.value.followed_by(state.epoch.count_epoch))
+
+
+def _decide(state: EpochState, stored: StoredAcceptance, new: Acceptance) -> StoredAcceptance:
+    written = replace_acceptance(state.cluster.transact, state.epoch, stored, new)
     state.update_acceptance(new)
+    return written
 
 
 def write_back_acceptance(cluster: Cluster, epoch: Epoch, remembered: Acceptance) -> None:

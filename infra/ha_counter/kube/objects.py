@@ -74,3 +74,9 @@ def member_count(claims: list[Object]) -> int:
 
 def _number(claim: Object) -> int:
     return int(claim["metadata"]["name"].rpartition("-")[2])
+
+
+def variables_of(pod: Object) -> dict[str, str | None]:
+    """Return the environment variables of a pod or a pod template."""
+    containers = pod["spec"]["containers"]
+    return {variable["name"]: variable.get("value") for each in containers for variable in each.get("env", [])}

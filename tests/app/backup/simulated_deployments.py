@@ -182,7 +182,10 @@ class Deployment:
 
     # Methods that stand in for `Follower` and `Downloader`
 
-    etcd = None
+    etcd = last_complete = None
+
+    def catch_up(self):
+        """Do nothing, because the simulated bucket has no journal."""
 
     def read_count(self):
         if not self.is_running:

@@ -253,7 +253,7 @@ def test_count_survives_empty_etcd_if_replica_remembers(start, store, monkeypatc
         store.put(EPOCH, b"1 0 0 0")
     wait_until(lambda: replica.count_epoch > 1)
     assert replica.increment().result(timeout=60) == Hold(replica.count_epoch, HoldReason.LOSS)
-    holding.resume(replica.epoch_state)
+    holding.resume(replica.epoch_state, holding.read(replica.epoch_state))
     assert value_of(replica.increment()) == 7
 
 

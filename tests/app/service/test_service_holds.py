@@ -3,29 +3,40 @@ import pytest
 from service.holds import Acceptance, Hold, HoldReason, parse_acceptance
 
 
+def summary(hold):
+    return hold and " ".join([str(hold.since), *hold.reasons])
+
+
 @pytest.mark.parametrize(
     ("value", "by_default", "with_never"),
     [
         (b"50 70", None, None),
         (b" 50 70\n", None, None),
-        (b"50 60", Hold(70, HoldReason.LOSS), None),
-        (b"0 0 empty", Hold(70, HoldReason.EMPTY), None),
-        (b"80 70 manual", Hold(80, HoldReason.MANUAL), Hold(80, HoldReason.MANUAL)),
-        (b"65 60 manual", Hold(70, HoldReason.LOSS), Hold(65, HoldReason.MANUAL)),
-        (b"80 70 bucket", Hold(80, HoldReason.OTHER_HISTORY), None),
-        (b"80 70 of a later release", Hold(80, HoldReason.MANUAL), Hold(80, HoldReason.MANUAL)),
-        (b"70", Hold(70, HoldReason.LOSS), None),
-        (b"\xff 70", Hold(70, HoldReason.LOSS), None),
-        (b"1800000000000000 70 manual", Hold(70, HoldReason.LOSS), None),
+        (b"50 60", "70 loss", None),
+        (b"0 0 empty", "70 empty", None),
+        (b"80 70 manual", "80 manual", "80 manual"),
+        (b"65 60 manual", "70 loss manual", "65 manual"),
+        (b"80 70 bucket", "80 bucket", None),
+        (b"80 70 bucket manual", "80 bucket manual", "80 manual"),
+        (b"80 70 restore", "80 restore", "80 restore"),
+        (b"65 60 restore", "70 loss", "65 restore"),
+        (b"80 70 takeover", "70 takeover", None),
+        (b"80 70 manual overlap", "70 overlap manual", "80 manual"),
+        (b"65 60 bucket overlap", "70 loss", None),
+        (b"80 70 of a later release", "80 manual", "80 manual"),
+        (b"70", "70 loss", None),
+        (b"\xff 70", "70 loss", None),
+        (b"1800000000000000 70 manual", "70 loss", None),
     ],
 )
 def test_value_decides_the_hold(value, by_default, with_never):
     acceptance = parse_acceptance(value)
 
-    assert (acceptance.hold_in(70), acceptance.hold_in(70, holds_after_loss=False)) == (by_default, with_never)
+    assert summary(acceptance.hold_in(70)) == by_default
+    assert summary(acceptance.hold_in(70, holds_after_loss=False)) == with_never
 
 
-@pytest.mark.parametrize("value", [b"50 70", b"80 70 manual", b"0 0 empty"])
+@pytest.mark.parametrize("value", [b"50 70", b"80 70 manual", b"0 0 empty", b"80 70 bucket manual"])
 def test_parsed_value_is_encoded_unchanged(value):
     assert parse_acceptance(value).encode() == value
 
@@ -33,7 +44,7 @@ def test_parsed_value_is_encoded_unchanged(value):
 def test_next_decision_is_later_despite_slow_clock(monkeypatch):
     monkeypatch.setattr("time.time", lambda: 100.5)
 
-    assert [Acceptance(at, 1).followed_by(2, None) for at in (50, 200)] == [Acceptance(100, 2), Acceptance(201, 2)]
+    assert [Acceptance(at, 1).followed_by(2) for at in (50, 200)] == [Acceptance(100, 2), Acceptance(201, 2)]
 
 
 def test_advice_names_time_cause_and_commands():

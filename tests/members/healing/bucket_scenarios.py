@@ -124,7 +124,7 @@ def _resume_and_take_over(deployment):
     wait_until(lambda: deployment.bucket().get("awaits_resume"), "backup waits for the resume")
     with operator_with_backup() as operator:
         exit_code, output = operator.run("resume", "--yes")
-        assert (exit_code, "Any other deployment of this count will then stop" in output) == (0, True), output
+        assert (exit_code, "take the bucket over: done" in output) == (0, True), output
 
 
 def _assert_continues_from(deployment, *histories, is_resumed=False):
@@ -185,6 +185,43 @@ def taken_bucket(deployment, rng):
         _assert_survives_loss(deployment, merged)
 
 
+def failover_with_client_left_behind(deployment, rng):
+    """The runbook's failover, but nobody can put the old deployment on hold, and a client keeps counting there."""
+    with _with_bucket(deployment), running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:
+        with closing(Load([running], clients=1, interval=0.05, counters=["orders"])) as load:
+
+            def raise_and_resume_in(new):
+                return new.raise_and_resume(orders=max(answer.value for answer in load.history.answers))
+
+            load.wait_for_progress(3)
+            wait_until_uploaded(deployment)
+            with second_deployment(deployment.backup_variables) as new:
+                new.assert_awaits_resume()
+                exit_code, output = raise_and_resume_in(new)
+                assert (exit_code, "Another deployment is counting" in output) == (1, True), output
+                assert "another deployment has counted after this one's data, until" in output
+                assert load.history.answers[-1].failure == ON_HOLD
+                new.assert_hold(reason=HoldReason.OVERLAP)
+
+                assert raise_and_resume_in(new)[0] == 0
+
+                values, _ = new.count(orders=1)
+        assert values == {"orders": max(answer.value for answer in load.history.answers) + 1}
+
+
+def failover_from_idle_deployment(deployment, rng):
+    """The old deployment runs, but gets no increments. One `resume` is enough, and has stopped it when it returns."""
+    with _with_bucket(deployment):
+        _count_and_upload(deployment, orders=10)
+        with second_deployment(deployment.backup_variables) as new:
+            new.assert_awaits_resume()
+            with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:
+                exit_code, output = new.raise_and_resume(orders=10)
+
+                assert (exit_code, increment(running.replica).failure) == (0, ON_HOLD), output
+            assert new.count(orders=1)[0] == {"orders": 11}
+
+
 def taken_bucket_and_drop(deployment, rng):
     """Like `taken_bucket`, but the operator drops the copy's history, as the refusal of `resume` describes."""
     with _with_bucket(deployment) as garage, _copy_on_hold(deployment, garage) as (copy, production):
@@ -196,7 +233,10 @@ def taken_bucket_and_drop(deployment, rng):
         _assert_resume_is_refused()
         snapshot = json.loads(call(f"{BACKUP_URL}/snapshots", TIMEOUT, None, b""))["name"]
         restore(deployment, RequestKind.SNAPSHOT, snapshot=snapshot, back=True)
-        _resume_and_take_over(deployment)
+        wait_until(lambda: deployment.bucket().get("awaits_resume"), "backup waits for the resume")
+        with operator_with_backup() as operator:  # the bucket has increments that the restored data lack
+            assert "another deployment has counted" in operator.run("resume", "--yes")[1]
+            assert operator.run("resume", "--yes")[0] == 0
         _assert_continues_from(deployment, production, is_resumed=True)
 
 
@@ -233,7 +273,8 @@ def fail_back(deployment, rng):
         _assert_members_wait(deployment, "the backup service does not answer")
         deployment.start_backup()
         restore(deployment)
-        _assert_continues_from(deployment, *histories)
+        _resume_and_take_over(deployment)
+        _assert_continues_from(deployment, *histories, is_resumed=True)
 
 
 def fail_back_with_backup_last(deployment, rng):
@@ -495,6 +536,8 @@ def incomplete_bucket(deployment, rng):
 
 
 BUCKET_SCENARIOS = (
+    failover_with_client_left_behind,
+    failover_from_idle_deployment,
     taken_bucket,
     taken_bucket_and_drop,
     taken_bucket_and_restart,

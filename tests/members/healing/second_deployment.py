@@ -2,6 +2,7 @@
 
 import json
 import math
+import os
 import subprocess
 import sys
 import tempfile
@@ -15,7 +16,7 @@ from service.holds import HoldReason
 from service.web import call
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.healing.deployment import BACKUP_METRICS_URL, PROGRAMS, Deployment, isolate
-from tests.members.healing.steps import ENDPOINTS, count_each, wait_until_uploaded
+from tests.members.healing.steps import ENDPOINTS, count_each, operator_with_backup, wait_until_uploaded
 from tests.members.holds import assert_hold, resume
 from tests.members.load import running_replicas
 
@@ -67,6 +68,14 @@ class _Steps:
             resume(running)
             return time.monotonic()
 
+    def raise_and_resume(self, **highest):
+        """Run the commands `raise` and `resume --yes`. Returns the exit code and the output of `resume`."""
+        with operator_with_backup() as operator:
+            assert operator.raise_all(highest)[0] == 0
+            exit_code, output = operator.run("resume", "--yes")
+        print(output)
+        return exit_code, output
+
     def count(self, **increments):
         """Call `count_each`, and wait for the upload."""
         result = count_each(**increments)
@@ -116,12 +125,14 @@ def count_elsewhere(backup_variables, **increments):
 
 
 def main():
+    results = os.fdopen(os.dup(sys.stdout.fileno()), "w")
+    os.dup2(sys.stderr.fileno(), sys.stdout.fileno())  # a replica's process logs to stdout
     folder = Path(tempfile.mkdtemp(prefix="second-"))
     isolate(PROGRAMS, folder)
     deployment = Deployment(folder, **json.loads(sys.argv[1]))
     steps = _Steps(deployment)
     for name, arguments in map(json.loads, sys.stdin):
-        print(json.dumps(getattr(steps, name)(**arguments)), flush=True)
+        print(json.dumps(getattr(steps, name)(**arguments)), file=results, flush=True)
     deployment.stop_controller()
 
 

@@ -40,6 +40,7 @@ _ALWAYS = (
     "format_1",
     "format_2",
     "stored_bucket",
+    "failover_with_client_left_behind",
     "taken_bucket_and_restart",
     "mistyped_prefix",
     "dashboard",

@@ -254,7 +254,7 @@ class Replica:
         if command == "resume":
             world.accepted.add(state.epoch.count_epoch)
         with suppress(EtcdError, ReceiptLostError):
-            getattr(holding, command)(state)
+            getattr(holding, command)(state, holding.read(state))
             world.decision = Decision(command, state.epoch.count_epoch, self)
             world.event_counts[f"{command} succeeds"] += 1
 

@@ -44,16 +44,25 @@ def test_replica_on_hold_is_healthy_and_says_why(client, operator):
     assert "run `ha-counter resume --namespace" in client.simulate_get("/healthz").json["hold"]
 
 
-def test_resume_releases_only_the_named_count_epoch(client, operator):
-    operator.simulate_put("/hold")
+def test_resume_must_name_the_current_decision(client, operator):
+    revision = operator.simulate_put("/hold").json["revision"]
 
-    assert operator.simulate_delete("/hold?count_epoch=7").status_code == 409
-    assert operator.simulate_delete("/hold").status_code == 400
+    assert operator.simulate_delete(f"/hold?count_epoch=7&revision={revision}").status_code == 409
+    assert operator.simulate_delete(f"/hold?count_epoch=1&revision={revision - 1}").status_code == 409
+    assert "Upgrade the command" in operator.simulate_delete("/hold?count_epoch=1").text
     assert client.simulate_post("/increment").status_code == 503
-    assert operator.simulate_delete("/hold?count_epoch=1").status_code == 200
+    assert operator.simulate_delete(f"/hold?count_epoch=1&revision={revision}").status_code == 200
     assert client.simulate_post("/increment").json["value"] == 1
 
 
-def test_web_page_cannot_hold_counting(client, operator):
-    assert operator.simulate_put("/hold", headers={"Origin": "http://example.com"}).status_code == 403
-    assert client.simulate_post("/increment").status_code == 200
+@pytest.mark.parametrize("query", ["reason=takeover", "count_epoch=1&revision=0&reason=loss"])
+def test_invalid_hold_is_refused(operator, query):
+    assert operator.simulate_put(f"/hold?{query}").status_code == 400
+
+
+@pytest.mark.parametrize("method", ["PUT", "DELETE"])
+def test_web_page_cannot_hold_or_resume(operator, method):
+    path = "/hold?count_epoch=1&revision=0"
+
+    assert operator.simulate_request(method, path, headers={"Origin": "http://example.com"}).status_code == 403
+    assert operator.simulate_get("/hold").json["revision"] == 0

@@ -1,0 +1,97 @@
+"""The takeover of the bucket in `resume`. Counting stays on hold until any other deployment has had time to stop."""
+
+import time
+from collections.abc import Mapping
+from typing import Any
+
+from cli.deployed import holds
+from cli.deployed.backup import bucket_status, has_writable_bucket
+from cli.deployed.holds import Decision
+from cli.deployment import Deployment
+from ha_counter.errors import CommandError
+from service.holds import HoldReason, format_time
+from tools.steps import Steps
+
+# Seconds until `resume` stops waiting. A takeover needs under a minute, unless the other deployment checks late.
+_TIMEOUT = 180.0
+
+# The same, if the backup service does not answer, or reports a problem. This is enough for a restart of its pod.
+_PROBLEM_TIMEOUT = 30.0
+
+_POLL_INTERVAL = 0.5
+
+NOTICE = (
+    "This deployment first takes its bucket over, and waits for any other deployment of this count to notice that. "
+    "One that can't reach the bucket, or that belongs to another stack, keeps counting, so keep clients away from it."
+)
+
+
+def is_needed(deployment: Deployment, decision: Decision, bucket: Mapping[str, Any] | None) -> bool:
+    """Return whether another deployment may be the bucket's writer. `bucket` is the result of `check_resume`."""
+    if HoldReason.TAKEOVER in decision.reasons:
+        return True
+    is_loss = HoldReason.LOSS in decision.reasons or HoldReason.EMPTY in decision.reasons
+    if bucket is None:
+        return is_loss and has_writable_bucket(deployment)
+    return is_loss and bool(bucket) and not bucket.get("is_writer")
+
+
+def describe_other_deployment(decision: Decision, bucket: Mapping[str, Any] | None) -> str:
+    """Return a warning if the bucket already has increments from elsewhere. Otherwise, return ""."""
+    if not bucket or not (counted_until := _progress(decision, bucket).get("counted_until")):
+        return ""
+    return (
+        f"Another deployment is counting, or has counted after this one's data: {bucket['url']} has its increments up "
+        f"to {format_time(counted_until)}. If that deployment should keep counting, don't resume this one."
+    )
+
+
+def take_over(deployment: Deployment, decision: Decision) -> Decision:
+    """Take the bucket over, and return the decision that may be resumed.
+
+    Raises CommandError unless the bucket shows that no other deployment has counted. The next `resume` doesn't wait.
+    """
+    try:
+        decision = holds.begin(deployment, decision, HoldReason.TAKEOVER)
+        objection = _wait(deployment, decision)
+    except KeyboardInterrupt:
+        resume = deployment.command("resume")
+        raise KeyboardInterrupt(f"interrupted, so counting stays on hold; to continue, run `{resume}`") from None
+    if not objection:
+        return decision
+    holds.begin(deployment, decision, HoldReason.OVERLAP)
+    raise CommandError(
+        f"counting stays on hold, because {objection}.\n"
+        "Keep all clients away from any other deployment of this count. Then collect the highest numbers and raise the "
+        f"counters again (docs/recovery.md#raise-the-counters), and run `{deployment.command('resume')}`, which won't "
+        "check again."
+    )
+
+
+def _wait(deployment: Deployment, decision: Decision) -> str:
+    """Wait until the takeover is complete. Return why another deployment may have counted, or "" if none has."""
+    title, started_at = "take the bucket over", time.monotonic()
+    progress: Mapping[str, Any] = {}
+    with Steps([title]).shown() as steps, steps.step(title) as report:
+        while True:
+            try:
+                bucket = bucket_status(deployment)
+                progress, problem = _progress(decision, bucket), bucket.get("problem")
+            except CommandError as error:
+                problem = str(error)
+            if progress.get("is_complete"):
+                break
+            if time.monotonic() - started_at > (_PROBLEM_TIMEOUT if problem else _TIMEOUT):
+                reason = (problem or "timed out").rstrip(".")
+                return f"the bucket can't show whether another deployment has counted: {reason}"
+            report(problem or "waiting for any other deployment to stop")
+            time.sleep(_POLL_INTERVAL)
+    if counted_until := progress["counted_until"]:
+        return f"another deployment has counted after this one's data, until at least {format_time(counted_until)}"
+    return ""
+
+
+def _progress(decision: Decision, bucket: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the backup service's `Takeover.status` for this count epoch, or {} if there is none yet."""
+    progress = bucket.get("takeover")
+    return progress if progress and progress["count_epoch"] == decision.count_epoch else {}
