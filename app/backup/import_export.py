@@ -27,6 +27,8 @@ def export(
     with _run_on_copy(snapshot, scratch, identity) as etcd:
         etcd.replay_journal(journal)
         migrate_format_1(etcd)  # after the replay, because the journal may also be in format 1
+        # A hold belongs to its deployment. A restore from the file begins a new count epoch, and so a hold of its own.
+        etcd.write({}, deleted_prefixes=[keys.RESUMED.decode()])
         etcd.save_snapshot(target)
         return _read_content(etcd, revision_of(target))
 
