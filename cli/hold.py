@@ -6,7 +6,7 @@ from cli import other_history, takeover
 from cli.deployed import holds, losses
 from cli.deployment import Deployment
 from ha_counter.errors import CommandError
-from service.holds import REQUESTED_REASONS, Hold
+from service.holds import REQUESTED_REASONS, Hold, HoldReason
 from tools.confirmation import prompt
 
 
@@ -30,7 +30,7 @@ def resume(deployment: Deployment, yes: bool) -> None:
     decision = holds.read(deployment)
     holds.require_current_replicas(decision)
     if decision.hold is None:
-        holds.end(deployment, decision)  # so that a `hold` that has timed out can't take effect later
+        holds.end(deployment, decision, HoldReason.MANUAL)  # so that a `hold` that has timed out can't begin later
         print("counting is not on hold")
         return
     if yes and decision.hold.needs_person:

@@ -188,7 +188,11 @@ class Replica:
             increment.settle_retry(outcome_from_result(result, by, total))
             return increment
         self._deadlines.append((time.monotonic() + self._timeout, increment))
-        if not increment.may_need_room or self.room.admits(client, is_new_counter=not total):
+        if (
+            not increment.may_need_room
+            or self.room.admits(client, is_new_counter=not total)
+            or (is_raise and self.hold and self.room.admits_raise_on_hold())
+        ):
             self._inbox.add(increment)
         elif result_key is not None:
             self._key_lookups.submit(result_key).add_done_callback(partial(self._add_if_retry, increment))
@@ -301,7 +305,9 @@ class Replica:
         while not self._stopping.wait(_CLEANUP_INTERVAL):
             epoch_state, receipt = self.epoch_state, self._counting_loop.receipt
             if receipt is not None and receipt.key == epoch_state.oldest_receipt():
-                arguments = epoch_state.cluster, retention, capacity, self._stopping.wait
+                acceptance = epoch_state.acceptance
+                resumed_at = acceptance.decided_at if acceptance and not self.hold else None
+                arguments = epoch_state.cluster, retention, capacity, self._stopping.wait, resumed_at
                 self._attempt("delete old results", delete_old_results, *arguments)
 
     def _check_database_size(self) -> None:

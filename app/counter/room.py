@@ -17,6 +17,10 @@ _log = logging.getLogger(__name__)
 _RESERVE_SHARE = 0.25
 _MIN_RESERVE = 8 * 1024**2
 
+# On hold, an operator may raise missing counters even if the reserve is used up, because no key gets older meanwhile.
+# They get this further share of the capacity.
+_RAISE_SHARE = 0.05
+
 # A client is slow if it adds at most one key or counter per second on this replica, with bursts of up to 600.
 _SLOW_RATE = 1.0
 _SLOW_BURST = 600
@@ -29,12 +33,13 @@ class _Limit:
         """`what` names what is refused above the limit, and `unit` what `size` counts."""
         self._what, self._unit, self._size = what, unit, size
         self._size_with_reserve = size + max(size * _RESERVE_SHARE, min_reserve)
-        self.has_reserve = True
+        self.has_reserve = self.has_space_for_raise = True
         self.used_share = 0.0
 
     def update(self, used: int) -> None:
         was_exceeded = self.used_share > 1
         self.used_share, self.has_reserve = used / self._size, used <= self._size_with_reserve
+        self.has_space_for_raise = used <= self._size_with_reserve + self._size * _RAISE_SHARE
         if self.used_share > 1 and not was_exceeded:
             advice = "See docs/alerts.md#roomfillsup for how to free capacity"
             message = "new %s are refused: etcd has %d %s, which exceeds the capacity of %d. %s"
@@ -75,6 +80,9 @@ class Room:
         if all(limit.used_share <= 1 for limit in limits):
             return True
         return bool(client) and all(limit.has_reserve for limit in limits) and self._is_slow(client)
+
+    def admits_raise_on_hold(self) -> bool:
+        return self._database.has_space_for_raise and self._counters.has_space_for_raise
 
     def _is_slow(self, client: str) -> bool:
         """Record a request from this client, and return whether the client is within the rate limit for the reserve.

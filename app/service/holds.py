@@ -138,6 +138,10 @@ class Acceptance:
         # The data may not be empty any more when this decision is written back after a restore.
         return self.followed_by(self.count_epoch, self.marks - {HoldReason.EMPTY} | {mark})
 
+    def without_mark(self, mark: HoldReason) -> Self:
+        """Return the decision that removes a mark. If it is not there, keep the time at which counting resumed."""
+        return self.followed_by(self.count_epoch, self.marks - {mark}) if mark in self.marks else self
+
     def followed_by(self, count_epoch: int, marks: Set[HoldReason] = frozenset()) -> Self:
         """Return a later decision, even if this machine's clock is behind."""
         return type(self)(max(int(time.time()), self.decided_at + 1), count_epoch, frozenset(marks))

@@ -5,7 +5,8 @@ replica continuously scans all results, a slice at a time, and deletes the old o
 from its revision, using the etcd key `ages`, which maps times to revisions. Because that map is in etcd, another
 replica can continue the work, even after a restore.
 
-A node's clock may be wrong by days, so each pass ages the results by at most MAX_AGING.
+A node's clock may be wrong by days, so each pass ages the results by at most MAX_AGING. They don't age on hold, when no
+retry can get its value.
 """
 
 import math
@@ -47,11 +48,14 @@ _BOUNDS = [
 ]
 
 
-def delete_old_results(cluster: Cluster, retention: float, capacity: int, wait: Callable[[float], bool]) -> None:
+def delete_old_results(
+    cluster: Cluster, retention: float, capacity: int, wait: Callable[[float], bool], resumed_at: int | None = 0
+) -> None:
     """Scan all results once, and delete those that are older than `retention` seconds.
 
     `capacity`, in bytes, limits the number of deletions. Later passes delete the remaining results.
     `wait` is called after each slice, with the seconds to wait, and returns whether to stop.
+    `resumed_at` is the Unix time at which the last hold ended, or None if counting is on hold.
 
     Raises ReceiptLostError and EtcdError.
     """
@@ -60,7 +64,7 @@ def delete_old_results(cluster: Cluster, retention: float, capacity: int, wait: 
     _, *numbers = keys.parse_numbers(keys.AGES, ages.kvs[0].value) if ages.kvs else [0]
     now = int(time.time())
     dated_revisions = [
-        *_without_jump([*zip(numbers[::2], numbers[1::2], strict=False)], now),
+        *_without_jump([*zip(numbers[::2], numbers[1::2], strict=False)], now, _max_aging(now, resumed_at)),
         (now, ages.header.revision),
     ]
     old_revisions = [revision for timestamp, revision in dated_revisions if timestamp <= now - retention]
@@ -101,11 +105,19 @@ def _thinned(dated_revisions: list[tuple[int, int]], min_interval: float) -> lis
     return [*kept, dated_revisions[-1]]
 
 
-def _without_jump(dated_revisions: list[tuple[int, int]], now: int) -> list[tuple[int, int]]:
-    """Undo a clock jump: shift all times equally, so that the last one is 0 to MAX_AGING seconds before `now`."""
+def _max_aging(now: int, resumed_at: int | None) -> int:
+    """Return by how many seconds this pass may age the results."""
+    if resumed_at is None:
+        return 0
+    # A time in the future comes from a wrong clock, and must not stop the aging.
+    return min(now - resumed_at, MAX_AGING) if resumed_at <= now else MAX_AGING
+
+
+def _without_jump(dated_revisions: list[tuple[int, int]], now: int, max_aging: int) -> list[tuple[int, int]]:
+    """Skip a hold or a clock jump: shift all times equally, so that the last is 0 to `max_aging` seconds ago."""
     if not dated_revisions:
         return []
     elapsed = now - dated_revisions[-1][0]
-    jump = elapsed - min(max(elapsed, 0), MAX_AGING)
+    jump = elapsed - min(max(elapsed, 0), max_aging)
     # Clamp at 0, because a clock that was reset to 1970 would make some times negative.
     return [(max(timestamp + jump, 0), revision) for timestamp, revision in dated_revisions]

@@ -25,7 +25,7 @@ def hold(state: EpochState, stored: StoredAcceptance, reason: HoldReason = HoldR
 
 def remove_reason(state: EpochState, stored: StoredAcceptance, reason: HoldReason) -> StoredAcceptance:
     """End the hold that has this reason, but no other."""
-    return _decide(state, stored, stored.value.followed_by(stored.value.count_epoch, stored.value.marks - {reason}))
+    return _decide(state, stored, stored.value.without_mark(reason))
 
 
 def resume(state: EpochState, stored: StoredAcceptance) -> StoredAcceptance:

@@ -141,6 +141,52 @@ def test_full_database_rejects_only_new_keys_and_counters(start, store, monkeypa
     assert value_of(replica.increment("new", key="new")) == 1
 
 
+def put_on_hold(replica):
+    holding.hold(replica.epoch_state, holding.read(replica.epoch_state))
+    wait_until(lambda: replica.hold)
+
+
+def test_full_deployment_is_raised_on_hold(start, monkeypatch):
+    monkeypatch.setattr(replica_module, "_KEEPALIVE_INTERVAL", 600)  # it would update the room
+    replica = start()
+
+    def raise_missing(name):
+        return replica.increment(name, limit=5, above=4, client="ha-counter raise", is_raise=True)
+
+    replica.room.update(int(1.27 * SETTINGS.max_database_bytes), counters=0)  # the reserve is used up, too
+    assert raise_missing("a").result(60) is IncrementFailure.NO_ROOM
+    put_on_hold(replica)
+
+    assert {each.result(60) for each in [raise_missing(f"a{number}") for number in range(700)]} == {5}
+    replica.room.update(2 * SETTINGS.max_database_bytes, counters=0)
+    assert raise_missing("b").result(60) is IncrementFailure.NO_ROOM
+    holding.resume(replica.epoch_state, holding.read(replica.epoch_state))
+    assert value_of(replica.increment("a0")) == 6
+
+
+def test_key_outlasts_a_long_hold(start, store, clock, monkeypatch):
+    monkeypatch.setattr(replica_module, "_CLEANUP_INTERVAL", 0.001)
+    monkeypatch.setattr(expiry, "PASS_DURATION", 0)
+    monkeypatch.setattr(expiry, "_BOUNDS", [expiry._BOUNDS[0], expiry._BOUNDS[-1]])
+    for module in ("counter.protocol.expiry", "service.holds"):
+        monkeypatch.setattr(f"{module}.time", Mock(time=clock))
+    replica = start(key_retention=3600)
+
+    def has_key_after(minutes):
+        for _ in range(minutes // 10):
+            clock.advance(600)
+            wait_until(lambda: b"%d" % clock.now in store.values.get(b"ages", b"").split())
+        return result_key("", "a") in store.values
+
+    assert value_of(replica.increment(key="a")) == 1
+    assert has_key_after(minutes=30)
+    put_on_hold(replica)
+    assert has_key_after(minutes=120)
+    holding.resume(replica.epoch_state, holding.read(replica.epoch_state))
+    assert value_of(replica.increment(key="a")) == 1
+    assert (has_key_after(minutes=20), has_key_after(minutes=40)) == (True, False)
+
+
 def test_retry_gets_its_value_at_full_capacity(start, store):
     assert value_of(start().increment(key="old")) == 1
     replica = start()

@@ -88,6 +88,36 @@ def test_jump_of_the_clock_ages_results_little(store, delete_old, wait, clock, j
     assert count_results(store) == 0
 
 
+def test_results_do_not_age_on_hold(store, delete_old, wait, clock):
+    def pass_after(seconds, resumed_at, retention=DAY):
+        clock.now += seconds
+        delete_old_results(Cluster(store, store.cluster), retention, CAPACITY, lambda _: False, resumed_at)
+        return count_results(store)
+
+    put(store, "old")
+    delete_old()
+    wait(DAY / 2)
+    put(store, "new")
+    wait(DAY / 2 - expiry.PASS_DURATION)
+    assert {pass_after(expiry.PASS_DURATION, None) for _ in range(500)} == {2}
+
+    resumed_at = int(clock.now + expiry.PASS_DURATION - 1)
+    assert pass_after(expiry.PASS_DURATION, resumed_at) == 2
+    assert pass_after(expiry.PASS_DURATION - 1, resumed_at) == 1
+    assert pass_after(0, None, retention=3600) == 0, "a lower retention frees capacity, even on hold"
+
+
+def test_resume_in_the_future_stops_no_aging(store, delete_old, wait, clock):
+    put(store, "a")
+    delete_old()
+    wait(DAY - expiry.PASS_DURATION)
+    clock.now += expiry.PASS_DURATION
+
+    delete_old_results(Cluster(store, store.cluster), DAY, CAPACITY, lambda _: False, int(clock.now + DAY))
+
+    assert count_results(store) == 0
+
+
 def test_key_ages_stays_small(store, wait):
     wait(2.5 * DAY)
     assert len(store.values[b"ages"].split()) // 2 == pytest.approx(DAY / expiry.PASS_DURATION, abs=2)
