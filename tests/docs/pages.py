@@ -25,7 +25,7 @@ def blocks(page: Path, heading: str) -> list[str]:
 
 def recipe(heading: str) -> str:
     """Return the code of a recipe in docs/numbers.md, together with the code that it builds on."""
-    [code] = blocks(ROOT / "docs/numbers.md", heading)
+    [code, *_] = blocks(ROOT / "docs/numbers.md", heading)
     return recipe("No gaps") + code if heading == "A series for each year" else code
 
 

@@ -1,9 +1,11 @@
-"""The recipe "No gaps" of docs/numbers.md on each database, with only the changes that the page lists."""
+"""The recipes of docs/numbers.md on each database, with only the changes that the page lists."""
 
+import io
 import re
 import uuid
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import redirect_stdout
+from contextlib import contextmanager, redirect_stdout
+from urllib.error import HTTPError
 
 import pytest
 import requests
@@ -14,7 +16,7 @@ from tests.members import databases
 from tests.members.cluster import TIMEOUT, wait_until
 from tests.members.misbehaving_proxy import FAULTS, misbehaving_proxy
 from tests.members.operators import operator_of_new_replica
-from tests.members.recipes import example, numbers_of, retry
+from tests.members.recipes import example, numbers_of, retry, run_example
 from tests.members.replica_process import replica_process
 
 pytestmark = pytest.mark.slow
@@ -205,6 +207,86 @@ def test_runbook_continues_escaped_series_of_two_databases(shop, other_shop, own
         for series in all_series:
             assert add_order(systems[series][0], series) == highest[series] + 1
         assert operator.totals() == {shop["counter_name"](series): highest[series] + 1 for series in all_series}
+
+
+@contextmanager
+def hold_after_loss(cluster, folder):
+    """Yield an operator, and a function that loses all increments since the start of the block."""
+    with operator_of_new_replica(cluster) as operator:
+        snapshot = cluster.save_snapshot(folder / "snapshot.db")
+
+        def lose():
+            cluster.restart_from_snapshot(snapshot, 2, back=True)
+            wait_until(lambda: "is on hold" in operator.request("POST", "/increment").text, "counting is on hold")
+
+        yield operator, lose
+
+
+@pytest.mark.usefixtures("programs_on_path")
+def test_no_seat_is_oversold_after_a_loss(shop, database, start_cluster, tmp_path):
+    """Tickets are returned before a loss and during its hold, and each return is retried. Buyers wait meanwhile."""
+    execute, (_, statements) = shop["execute"], blocks(ROOT / "docs/numbers.md", "Sell 500 tickets")
+    create, read_returned, store_sale, store_return, _ = re.sub(r"(?m)^--.*", "", statements).split(";")
+    [list_highest] = re.findall(r"`(SELECT 'tickets'.*?)`", RUNBOOK.read_text())
+    execute(create)
+
+    def buy(key, count=1):
+        [[returned]] = execute(read_returned)
+        if ticket := recipe["sell"](key, count, returned=returned):
+            execute(store_sale, key, ticket, count)
+        return ticket
+
+    def take_back_all():
+        for key, count in returns.items():
+            execute(store_return, count, key)
+
+    with hold_after_loss(start_cluster(), tmp_path) as (operator, lose):
+        recipe = run_example("Sell 500 tickets", operator.url)
+        execute(store_sale, str(recipe["key"]), 1, 1)
+        recipe["TICKETS"], returns = 5, {"b": 1}
+        assert [retry(buy, "a", 2), retry(buy, "b", 2), retry(buy, "c")] == [3, 5, None]
+        take_back_all()
+        assert retry(buy, "d") == 6
+        lose()
+        returns |= {"a": 1, "d": 1}
+        take_back_all()
+        with pytest.raises(HTTPError, match="503"):
+            buy("e")
+
+        assert operator.raise_all(dict(execute(list_highest)))[0] == 0
+        assert operator.run("resume", "--yes")[0] == 0
+
+        take_back_all()
+        assert [retry(buy, key) for key in "efg"] == [7, 8, None]
+    assert execute("SELECT sum(bought - returned) FROM sales") == [(5,)]
+    with pytest.raises(database.driver.DatabaseError, match=r"(?i)constraint"):
+        execute(store_return, 2, "d")
+
+
+@pytest.mark.usefixtures("programs_on_path")
+def test_waiting_orders_get_no_duplicate_after_loss(shop, start_cluster, tmp_path):
+    """One order's response is lost with its increment, and another order waits during the hold."""
+    listing, *_ = blocks(RUNBOOK, "Raise the counters")
+    with hold_after_loss(start_cluster(), tmp_path) as (operator, lose), misbehaving_proxy(operator.url) as proxy:
+        shop["COUNTER"] = proxy.url
+        shop["add_order"]("tea")
+        retry(shop["number_orders"])
+        shop["add_order"]("tea")
+        proxy.faults = [FAULTS["no response"]]
+        with pytest.raises(ConnectionError):
+            shop["number_orders"]()
+        lose()
+        shop["add_order"]("tea")
+        with pytest.raises(HTTPError, match="503"):
+            shop["number_orders"]()
+
+        with redirect_stdout(io.StringIO()) as highest:
+            exec(listing, shop)
+        assert operator.run("raise", "--file=-", "--yes", stdin=highest.getvalue())[0] == 0
+        assert operator.run("resume", "--yes")[0] == 0
+
+        retry(shop["number_orders"])
+    assert numbers_of(shop, "tea") == [1, 2, 3, 4]
 
 
 def test_one_order_reads_few_rows_of_large_table(shop, database):

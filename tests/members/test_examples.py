@@ -79,7 +79,7 @@ RECIPES = {
     heading: Example(interpreter, recipe(heading), counter, take)
     for heading, interpreter, counter, take in [
         ("No gaps", PYTHON, "orders", TAKE_ORDER % "orders"),
-        ("Sell 500 tickets", PYTHON, "tickets", "def take(order): return order, sell(order)"),
+        ("Sell 500 tickets", PYTHON, "tickets", "def take(order): return order, sell(order, returned=0)"),
         ("A series for each year", PYTHON, "invoices-2026", TAKE_ORDER % "invoices-2026"),
         ("Continue an old count", PYTHON, "orders", "def take(order): return order, order_number(order)"),
         ("JavaScript", NODE, "orders", "const take = async (order) => `${order} ${await orderNumber(order)}`;"),
@@ -239,7 +239,7 @@ def test_restored_shop_gets_no_earlier_number(run, replica, tmp_path, name):
 @pytest.mark.parametrize(
     ("name", "calls"),
     [
-        ("Sell 500 tickets", ["sell(None)", "sell('')", "take_back(None)", "take_back('')"]),
+        ("Sell 500 tickets", ["sell(None, returned=0)", "sell('', returned=0)"]),
         ("Continue an old count", ["order_number(None)", "order_number('')"]),
         ("JavaScript", ["await orderNumber()", "await orderNumber(null)", "await orderNumber('')"]),
     ],

@@ -36,7 +36,7 @@ WINDOWS_POWERSHELL = 'curl() { for word; do shift; set -- "$@" ${word:+"$word"};
 RECIPES = {
     "No gaps": (PYTHON, "print(*execute('SELECT number FROM orders')[0])", r"\d+"),
     "A series for each year": (PYTHON, "", r"INV-2026-\d{5}"),
-    "Sell 500 tickets": (PYTHON, "take_back(key)", r"\d+"),
+    "Sell 500 tickets": (PYTHON, "", r"\d+"),
     "Continue an old count": (PYTHON, "", r"42\d{3}"),
     "JavaScript": (NODE, "", r"\d+"),
 }

@@ -48,7 +48,7 @@ def replica(own_cluster):
 @pytest.fixture(scope="module")
 def counter_with_clients(programs, tmp_path_factory):
     """Return the URL of a counter that requires TOKEN."""
-    counters = ["orders", "tickets", "returned", "invoices-*"]
+    counters = ["orders", "tickets", "invoices-*"]
     clients = json.dumps({"shop": {"tokens": [token_hash(TOKEN)], "count": counters, "read": []}})
     with running(tmp_path_factory.mktemp("run"), programs, unused_port(), COUNTER_CLIENTS=clients) as run:
         yield f"http://127.0.0.1:{run.port}"
@@ -140,91 +140,67 @@ def test_key_is_kept_after_error_of_proxy(status, monkeypatch):
 
 
 def test_error_of_proxy_is_not_sold_out():
-    answers = {
-        "GET /fetch/returned": Answer(b'{"value": 0}'),
-        "POST /increment/tickets?by=1&limit=500": Answer(b"", 412),
-    }
+    answers = {"POST /increment/tickets?by=1&limit=500": Answer(b"", 412)}
     with FakeHttpServer(answers) as proxy, pytest.raises(HTTPError, match="412"):
         run_example("Sell 500 tickets", proxy.url)
+
+
+def sell(shop, key, count=1, returned=0):
+    return retry(partial(shop["sell"], key, count, returned=returned))
 
 
 def test_tickets_are_sold_up_to_the_limit(replica):
     with closing(Proxy(Endpoint("127.0.0.1", urlsplit(replica).port))) as proxy:
         shop = run_example("Sell 500 tickets", f"http://127.0.0.1:{proxy.endpoint.port}")
         with ThreadPoolExecutor(8) as buyers:
-            tickets = list(buyers.map(partial(retry, shop["sell"]), map(str, range(510))))
+            tickets = list(buyers.map(partial(sell, shop), map(str, range(510))))
         assert sorted(ticket for ticket in tickets if ticket) == list(range(2, 501))  # the page's order has number 1
 
-        for _ in range(2):
-            retry(shop["take_back"], shop["key"])
         with lost_reply(proxy), pytest.raises(ConnectionError):
-            shop["call"]("POST", "increment/tickets?limit=501", "late")
-        assert [retry(shop["sell"], order) for order in ("later", "late")] == [None, 501]
+            shop["sell"]("late", returned=1)
+        assert [sell(shop, order, returned=1) for order in ("later", "late")] == [None, 501]
 
 
 def test_carts_are_sold_whole_within_the_limit(replica):
-    """Buyers return half of their carts. Responses are lost at random, and each return is also sent twice."""
+    """Buyers return half of their carts. Responses are lost at random."""
     held, sold, lock = {}, [], threading.Lock()
+    returns = [1]  # the page's own ticket, number 1
 
     def buy(seed):
         rng = random.Random(seed)
         for _ in range(25):
             key, count = uuid.uuid4(), rng.randint(1, 4)
             proxy.faults += [FAULTS["no response"]] * (rng.random() < 0.2)
-            if last := retry(shop["sell"], key, count):
+            if last := sell(shop, key, count, sum(returns)):
                 with lock:
                     sold.extend(range(last - count + 1, last + 1))
                     held[key] = count
                     assert sum(held.values()) <= shop["TICKETS"]
                 if rng.random() < 0.5:
                     with lock:
-                        del held[key]
-                    for _ in range(2):
-                        retry(shop["take_back"], key, count)
+                        returns.append(held.pop(key))
 
     with misbehaving_proxy(replica) as proxy, ThreadPoolExecutor(8) as buyers:
         shop = run_example("Sell 500 tickets", proxy.url)
-        retry(shop["take_back"], shop["key"])  # the page's own ticket, number 1
         shop["TICKETS"] = 100
         list(buyers.map(buy, range(8)))
         assert sorted(sold) == list(range(2, len(sold) + 2))
         assert len(sold) > shop["TICKETS"], "returned tickets are sold again"
 
-        key, count = held.popitem()
-        retry(shop["take_back"], key, count)
+        returns.append(held.popitem()[1])
         unsold = shop["TICKETS"] - sum(held.values())
-        carts = [retry(shop["sell"], uuid.uuid4(), size) for size in (unsold + 1, unsold, 1)]
+        carts = [sell(shop, uuid.uuid4(), size, sum(returns)) for size in (unsold + 1, unsold, 1)]
         assert carts == [None, max(sold) + unsold, None]
-
-
-def test_returned_ticket_is_not_held_again(replica):
-    shop = run_example("Sell 500 tickets", replica)  # the example sells ticket 1
-    shop["TICKETS"] = 2
-    key = uuid.uuid4()
-    assert retry(shop["sell"], key) == 2
-    retry(shop["take_back"], key)
-    assert [retry(shop["sell"], uuid.uuid4()) for _ in range(2)] == [3, None]
-
-
-def test_each_partial_return_frees_a_seat(replica):
-    shop = run_example("Sell 500 tickets", replica)  # the example sells ticket 1
-    shop["TICKETS"] = 5
-    assert retry(shop["sell"], uuid.uuid4(), 4) == 5
-
-    for return_key in [uuid.uuid4(), uuid.uuid4()] * 2:  # each is retried
-        retry(shop["take_back"], return_key)
-
-    assert [retry(shop["sell"], uuid.uuid4()) for _ in range(3)] == [6, 7, None]
 
 
 def test_retry_keeps_ticket_after_limit_is_lowered(replica, caplog):
     shop, key = run_example("Sell 500 tickets", replica), uuid.uuid4()
-    assert [retry(shop["sell"], key, 4) for _ in range(2)] == [5, 5]
+    assert [sell(shop, key, 4) for _ in range(2)] == [5, 5]
     assert caplog.messages == []
 
     shop["TICKETS"] = 2
 
-    assert [retry(shop["sell"], key, 4), retry(shop["sell"], uuid.uuid4())] == [5, None]
+    assert [sell(shop, key, 4), sell(shop, uuid.uuid4())] == [5, None]
     assert "got ticket 5 of 2: TICKETS was lowered" in caplog.text
 
 
@@ -232,7 +208,7 @@ def test_retry_reports_dropped_limit(replica, caplog):
     with misbehaving_proxy(replica) as proxy:
         shop, key = run_example("Sell 500 tickets", proxy.url), uuid.uuid4()
         shop["TICKETS"], proxy.drops_query, proxy.faults = 1, True, [FAULTS["no response"]]
-        retry(shop["sell"], key)
+        sell(shop, key)
 
     [record] = caplog.records
     assert record.levelname == "ERROR"
