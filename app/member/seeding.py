@@ -7,8 +7,9 @@ replicas have merged the values that they remember (see `service/epochs.py`).
 
 import errno
 import json
+import math
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from urllib.request import Request
@@ -32,6 +33,11 @@ _RESUMED = keys.RESUMED.decode()
 # Read timeout for downloads from the backup service, in seconds. Before the service sends the first bytes, it reads the
 # whole file, which may be 8 GiB in size and on a slow network share.
 _DOWNLOAD_TIMEOUT = 300.0
+
+# Seconds for which a failed download is retried, which is enough for a restart of the backup service. Giving up costs
+# an epoch number, and the replicas can then no longer show that they have all values.
+_RETRY_TIME = 90.0
+_RETRY_INTERVAL = 1.0
 
 # Timeout for the bucket's totals, in seconds. The backup service has to download a snapshot, and to open it in etcd.
 _MERGE_TIMEOUT = 3600.0
@@ -73,8 +79,10 @@ def begin_epoch(member: MemberSettings, data_dir: DataDir, order: Begin) -> None
         # A rollback skips the journal, which has the increments after the snapshot.
         if order.source not in ("", OWN_DATA, ASIDE_DATA) and not order.back:
             # Replay the journal as it arrives, because the volume may have no space for it beside the databases.
-            lines = web.read_lines(f"{member.backup_url}/journals/{order.source}", _DOWNLOAD_TIMEOUT, member.identity)
-            last_counted = max(last_counted, etcd.replay_journal(lines))
+            # Its lines have absolute values, so replaying some of them twice does no harm.
+            url = f"{member.backup_url}/journals/{order.source}"
+            last_line = _retry(lambda: etcd.replay_journal(web.read_lines(url, _DOWNLOAD_TIMEOUT, member.identity)))
+            last_counted = max(last_counted, last_line)
             steps.log("replaying the journal")
         write_epoch(etcd, order, last_counted)
         steps.log("writing the epoch")
@@ -116,12 +124,31 @@ def _database_of(source: str, member: MemberSettings, data_dir: DataDir) -> Iter
         raise DataOperationError(f"can't download {source}: there is no backup service (BACKUP_URL is not set)")
     else:
         file = data_dir.sibling("file")
-        with web.send(Request(f"{member.backup_url}/files/{source}"), _DOWNLOAD_TIMEOUT, member.identity) as response:
-            data_dir.make_space_for_download(response.length or 0)
-            web.save(response, file)
+        _retry(lambda: _download(source, member, data_dir, file))
         data_dir.make_space_for_restore(file.stat().st_size, may_remove_aside=True)
         yield file
         file.unlink()
+
+
+def _download(snapshot: str, member: MemberSettings, data_dir: DataDir, file: Path) -> None:
+    file.unlink(missing_ok=True)  # a part from the last attempt takes space
+    with web.send(Request(f"{member.backup_url}/files/{snapshot}"), _DOWNLOAD_TIMEOUT, member.identity) as response:
+        data_dir.make_space_for_download(response.length or 0)
+        web.save(response, file)
+
+
+def _retry[Result](download: Callable[[], Result]) -> Result:
+    """Call `download` until it succeeds. Raises WebError if its file is gone, or _RETRY_TIME after its first error."""
+    deadline = math.inf
+    while True:
+        try:
+            return download()
+        except web.WebError as error:
+            deadline = min(deadline, time.monotonic() + _RETRY_TIME)
+            if isinstance(error, web.NotFoundError) or time.monotonic() >= deadline:
+                raise
+            print(f"a download has failed, retrying: {error}", flush=True)
+        time.sleep(_RETRY_INTERVAL)
 
 
 def _read_newest_totals(

@@ -4,6 +4,7 @@ import hashlib
 import json
 import ssl
 from collections.abc import Iterator
+from http import HTTPStatus
 from http.client import HTTPException, HTTPResponse
 from pathlib import Path
 from urllib.error import HTTPError
@@ -21,6 +22,10 @@ class WebError(Exception):
     """A request to another pod failed. The message includes the URL and the reason."""
 
 
+class NotFoundError(WebError):
+    """The pod has answered that the resource does not exist, so a retry is useless."""
+
+
 def send(request: Request, timeout: float, identity: Identity | None = None) -> HTTPResponse:
     """Send a request, and return the response, whose body is yet to be read. Raises WebError.
 
@@ -31,7 +36,8 @@ def send(request: Request, timeout: float, identity: Identity | None = None) -> 
         response: HTTPResponse = build_opener(ProxyHandler({}), handler).open(request, timeout=timeout)
     except HTTPError as error:
         with error:
-            raise WebError(f"{request.full_url} answers {error.code}: {_description(error)}") from None
+            error_type = NotFoundError if error.code == HTTPStatus.NOT_FOUND else WebError
+            raise error_type(f"{request.full_url} answers {error.code}: {_description(error)}") from None
     except (OSError, HTTPException) as error:
         raise WebError(f"no answer from {request.full_url}: {error}") from None
     return response

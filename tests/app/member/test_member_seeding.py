@@ -19,6 +19,12 @@ from tests.app.member import etcd_calls
 from tests.app.member.data_dirs import fill_data_dir
 
 
+@pytest.fixture(autouse=True)
+def quick_retries(monkeypatch):
+    monkeypatch.setattr(seeding, "_RETRY_TIME", 0)
+    monkeypatch.setattr(seeding, "_RETRY_INTERVAL", 0)
+
+
 @pytest.mark.parametrize("back", [False, True])
 def test_journal_is_replayed_unless_count_goes_back(server, tmp_path, monkeypatch, back):
     etcd = Mock(**{"read_prefix.return_value": [], "read.return_value": b"", "replay_journal.return_value": 9})
@@ -132,6 +138,24 @@ def test_unreadable_journal_prevents_new_epoch(server, tmp_path, monkeypatch):
     with pytest.raises(WebError, match="journals/a answers 503"):
         seeding.begin_epoch(member, DataDir(member.data_dir), Begin(2, "token", "a", 1, 0))
     assert not member.data_dir.exists()
+
+
+@pytest.mark.parametrize("path", ["GET /files/a", "GET /journals/a"])
+@pytest.mark.parametrize(("status", "is_begun"), [(503, True), (404, False)])
+def test_download_is_retried_unless_file_is_gone(server, tmp_path, monkeypatch, path, status, is_begun):
+    server.answers |= {"GET /files/a": Answer(b"database"), "GET /journals/a": Answer(journal.encode(9, {}))}
+    server.answers[path] = [Answer(status=status), Answer(status=status), server.answers[path]]
+    member = parse_environment(MemberSettings, MEMBER | {"BACKUP_URL": server.url, "DATA_DIR": str(tmp_path / "data")})
+    etcd = Mock(**{"read_prefix.return_value": [], "read.return_value": b"", "revision.return_value": 5})
+    etcd.replay_journal = lambda lines: max(revision for revision, _ in journal.decode(lines))
+    monkeypatch.setattr(seeding, "_RETRY_TIME", 600)
+    monkeypatch.setattr(seeding, "run", lambda _: None)
+    monkeypatch.setattr(seeding, "run_standalone", lambda *_: nullcontext(etcd))
+
+    with nullcontext() if is_begun else pytest.raises(WebError, match="404"):
+        seeding.begin_epoch(member, DataDir(member.data_dir), Begin(2, "token", "a", 1, 0))
+
+    assert (member.data_dir.exists(), server.requests.count(path)) == (is_begun, 3 if is_begun else 1)
 
 
 @pytest.mark.parametrize("script", ["kill -9 $$", "exit 1"], ids=["out of memory", "port is taken"])

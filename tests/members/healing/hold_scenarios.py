@@ -12,10 +12,12 @@ from tests.members.healing.steps import (
     CLUSTER,
     ENDPOINTS,
     count,
+    counting,
     epoch_of,
     lose_all_data,
     lose_volumes,
     wait_until_healthy,
+    wait_until_saved,
 )
 from tests.members.holds import assert_no_hold, hold, raise_and_resume
 from tests.members.load import increment, running_replicas, total_of
@@ -114,6 +116,23 @@ def _lose_volumes_under(deployment, running):
     wait_until_healthy(deployment)
 
 
+def backup_restarts_during_restore(deployment, _rng):
+    """All volumes are lost, and the backup service is down when the first member begins to download. No hold begins."""
+    kubernetes, write_record = deployment.kubernetes, deployment.kubernetes.write_record
+
+    def write_and_restart_backup(record, *arguments):
+        is_next_epoch = (kubernetes.record.epoch, record.epoch) == (1, 2)
+        is_written = write_record(record, *arguments)
+        if is_written and is_next_epoch:
+            deployment.restart_backup()
+        return is_written
+
+    with counting() as clients, patch.object(kubernetes, "write_record", write_and_restart_backup):
+        wait_until_saved(deployment, clients)
+        _lose_volumes_under(deployment, clients.running)
+    assert epoch_of(deployment) == 2
+
+
 def first_epoch_fails(deployment, _rng):
     """In a first deployment, the seed of the first epoch is lost. The second attempt begins without a hold."""
     kubernetes = deployment.kubernetes
@@ -135,4 +154,9 @@ def first_epoch_fails(deployment, _rng):
     assert (count(1).value, epoch_of(deployment)) == (1, 2)
 
 
-HOLD_SCENARIOS = (losses_with_retrying_clients, volumes_lost_after_hold, first_epoch_fails)
+HOLD_SCENARIOS = (
+    losses_with_retrying_clients,
+    volumes_lost_after_hold,
+    backup_restarts_during_restore,
+    first_epoch_fails,
+)
