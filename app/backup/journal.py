@@ -79,6 +79,8 @@ class Journal:
             if file is not None:
                 _sync(file)
             self.synced_revision = self.revision
+            if self._backlog is not None and self.cluster:
+                self._backlog.note_synced(self.revision)
 
     def remove_old(self, cluster: int, needed_after: int) -> int:
         """Delete other clusters' files, and files that aren't needed to replay the changes after `needed_after`.

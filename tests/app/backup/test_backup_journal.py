@@ -9,6 +9,7 @@ import pytest
 from aetcd.rpc import Event, KeyValue, WatchResponse
 
 from backup import journal as journal_files
+from backup.backlog import Backlog
 from backup.journal import Journal, changes_after, last_revision
 from backup.legacy_log import migrate
 from backup.overview import Overview
@@ -138,3 +139,17 @@ def test_legacy_log_is_migrated_to_journal(tmp_path):
     log.write_bytes(content[:-1])  # the last frame is cut off
     migrate(tmp_path)
     assert (revisions(tmp_path, after=2), log.exists()) == ([3, 4], False)
+
+
+def test_only_synced_lines_are_uploaded(tmp_path):
+    backlog = Backlog()
+    journal = Journal(tmp_path, backlog)
+    journal.begin(7, 1)
+    journal.write(2, [])
+    assert backlog.lines(7) == []
+
+    journal.sync()
+    journal.write(3, [])
+
+    assert [revision for revision, _ in backlog.lines(7)] == [2]
+    journal.rotate()  # closes the file
