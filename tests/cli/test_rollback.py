@@ -102,6 +102,16 @@ def test_refused_request_ends_the_hold(run, kube, replica):
     assert (run(*ROLLBACK), seen, replica.reasons) == (1, ["restore"], [])
 
 
+@pytest.mark.usefixtures("counts_until_hold")
+def test_interrupted_prompt_ends_the_hold(run, kube, replica, monkeypatch):
+    at_second_prompt(monkeypatch, Mock(side_effect=KeyboardInterrupt))
+
+    with pytest.raises(KeyboardInterrupt):
+        run("restore", "snapshot-1")
+
+    assert (kube.manual_requests, replica.reasons) == ([], [])
+
+
 def test_withdrawn_rollback_says_that_hold_stays(run, replica, monkeypatch, capsys):
     monkeypatch.setattr("cli.deployed.cluster_record.is_done", Mock(side_effect=CanceledError("it was withdrawn")))
 

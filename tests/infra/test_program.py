@@ -12,7 +12,8 @@ import backup.settings
 import controller.settings
 import counter.settings
 import member.settings
-from tests.infra.configs import config_run, dev_config
+from ha_counter.kube.objects import variables_of
+from tests.infra.configs import CHANGES, config_run, dev_config
 from tests.infra.program_run import readable_inputs, run_program
 
 KEY = "tls:index/privateKey:PrivateKey"
@@ -41,6 +42,22 @@ def test_pods_have_all_required_variables(run, workload, settings):
     known = {setting.metadata["variable"][0]: setting for setting in fields(settings)}
     assert {name for name, setting in known.items() if setting.default is MISSING} <= variables
     assert {name for name in variables if not name.startswith(("GO", "ETCDCTL_"))} <= known.keys()
+
+
+@pytest.mark.parametrize(
+    ("hold", "holds_after_loss", "first_record"), [("auto", True, "uid"), ("strict", True, ""), ("never", False, "uid")]
+)
+def test_setting_hold_reaches_the_pods(hold, holds_after_loss, first_record):
+    run = run_program(dev_config() | CHANGES["offsite"] | {"hold": hold}, stashed={"count-deployed": "uid"})
+    replicas, backup_service, controller_pod = (
+        variables_of(run.find("kubernetes:apps/v1:Deployment", name).inputs["spec"]["template"])
+        for name in ("counter-deployment", "etcd-backup", "etcd-controller")
+    )
+
+    assert {each.get("HOLD_AFTER_LOSS", "true") for each in (replicas, backup_service)} == {
+        json.dumps(holds_after_loss)
+    }
+    assert controller_pod.get("FIRST_RECORD_UID", "") == first_record
 
 
 def test_keys_and_passwords_are_always_secret():

@@ -146,6 +146,15 @@ def put_on_hold(replica):
     wait_until(lambda: replica.hold)
 
 
+def test_metric_for_the_alert_follows_the_hold(store):
+    metrics = Metrics()
+    with closing(Replica(store, SETTINGS, metrics, 30)) as replica:
+        value_of(replica.increment())
+        assert metrics.registry.get_sample_value("counter_on_hold") == 0
+        put_on_hold(replica)
+        assert metrics.registry.get_sample_value("counter_on_hold") == 1
+
+
 def test_full_deployment_is_raised_on_hold(start, monkeypatch):
     monkeypatch.setattr(replica_module, "_KEEPALIVE_INTERVAL", 600)  # it would update the room
     replica = start()

@@ -8,7 +8,7 @@ import pytest
 
 from member import journal, seeding
 from member.data_dir import DataDir, database_in, epoch_of, revision_in
-from member.messages import OWN_DATA, Begin
+from member.messages import ASIDE_DATA, OWN_DATA, Begin
 from member.settings import MemberSettings
 from member.standalone_etcd import DataOperationError
 from service.environment import parse_environment
@@ -53,6 +53,24 @@ def test_unreadable_newest_data_do_not_block_restore(server, tmp_path, monkeypat
 
     assert (puts, member.data_dir.exists()) == (written, True)
     assert "can't read the newest totals from 'here', so they may be lost" in capsys.readouterr().out
+
+
+def test_newest_totals_are_read_from_data_set_aside(tmp_path, monkeypatch):
+    """The member's active data are older, so they must not replace those that it has set aside."""
+    member = parse_environment(MemberSettings, MEMBER | {"DATA_DIR": str(tmp_path / "data")})
+    data_dir, restored = DataDir(member.data_dir), []
+    for folder, epoch in ((data_dir.path, 1), (data_dir.aside, 2)):
+        fill_data_dir(folder, epoch)
+        (database := database_in(folder)).parent.mkdir()
+        database.write_text(f"epoch {epoch}")
+    etcd = Mock(**{"read_prefix.return_value": [], "scan_prefix.return_value": [], "read.return_value": b""})
+    etcd.revision.return_value = 1
+    monkeypatch.setattr(seeding, "run", lambda _: restored.append(database_in(data_dir.aside).read_text()))
+    monkeypatch.setattr(seeding, "run_standalone", lambda *_: nullcontext(etcd))
+
+    seeding.begin_epoch(member, data_dir, Begin(3, "token", "", 0, 0, newest=(ASIDE_DATA,)))
+
+    assert restored == ["epoch 2"]
 
 
 def test_intact_newest_data_wait_for_space(tmp_path, monkeypatch):

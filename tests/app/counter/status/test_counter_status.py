@@ -7,6 +7,7 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from counter import __version__
+from counter.protocol import holding
 from counter.status import status
 from counter.status.status import StatusReader
 from etcd.endpoints import Endpoint
@@ -74,6 +75,17 @@ def test_status_has_replicas_members_controller_and_backup(replica, store, reade
             "offsite": {"age": 9.0, "problem": "it is full", "read_only": False, "awaits_resume": None},
         },
     }
+
+
+def test_status_begins_with_advice_on_hold(replica, reader_of):
+    wait_until(lambda: replica.has_receipt)
+    holding.hold(replica.epoch_state, holding.read(replica.epoch_state))
+    wait_until(lambda: replica.hold)
+
+    answer = json.loads(reader_of("").read().result())
+
+    assert answer["hold"] == {"since": replica.hold.since, "reason": "manual", "other_reasons": []}
+    assert answer["troubles"][0].endswith("has stopped it. To continue, run `ha-counter resume --namespace a`.")
 
 
 def test_unanswered_parts_are_null_after_timeout(store, reader_of, unused_ports, monkeypatch):
