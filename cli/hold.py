@@ -41,7 +41,7 @@ def resume(deployment: Deployment, yes: bool) -> None:
     bucket = other_history.check_resume(deployment, decision.hold)
     lines = [f"{decision.hold.describe()}.", losses.describe_current(deployment)]
     if takeover.is_needed(deployment, decision, bucket):
-        lines = [takeover.describe_other_deployment(decision, bucket), *lines, takeover.NOTICE]
+        lines = [takeover.describe_other_deployment(deployment, decision), *lines, takeover.NOTICE]
     _confirm("\n".join(filter(None, lines)), decision.hold, yes)
     # The prompt may have waited for long.
     if takeover.is_needed(deployment, decision, other_history.check_resume(deployment, decision.hold)):

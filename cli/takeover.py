@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any
 
 from cli.deployed import holds
@@ -11,12 +12,16 @@ from cli.deployment import Deployment
 from ha_counter.errors import CommandError
 from service.holds import HoldReason, format_time
 from tools.steps import Steps
+from tools.waiting import wait_for
 
 # Seconds until `resume` stops waiting. A takeover needs under a minute, unless the other deployment checks late.
 _TIMEOUT = 180.0
 
 # The same, if the backup service does not answer, or reports a problem. This is enough for a restart of its pod.
 _PROBLEM_TIMEOUT = 30.0
+
+# Seconds that the prompt waits for the backup service's first check, which follows within seconds of a recovery.
+_FIRST_CHECK_TIMEOUT = 10.0
 
 _POLL_INTERVAL = 0.5
 
@@ -36,14 +41,21 @@ def is_needed(deployment: Deployment, decision: Decision, bucket: Mapping[str, A
     return is_loss and bool(bucket) and not bucket.get("is_writer")
 
 
-def describe_other_deployment(decision: Decision, bucket: Mapping[str, Any] | None) -> str:
+def describe_other_deployment(deployment: Deployment, decision: Decision) -> str:
     """Return a warning if the bucket already has increments from elsewhere. Otherwise, return ""."""
-    if not bucket or not (counted_until := _progress(decision, bucket).get("counted_until")):
-        return ""
-    return (
-        f"Another deployment is counting, or has counted after this one's data: {bucket['url']} has its increments up "
-        f"to {format_time(counted_until)}. If that deployment should keep counting, don't resume this one."
-    )
+
+    def checked_bucket() -> Mapping[str, Any] | None:
+        bucket = bucket_status(deployment)
+        return bucket if bucket.get("problem") or _progress(decision, bucket) else None
+
+    with suppress(CommandError):  # `take_over` reports why the bucket can't be checked
+        bucket = wait_for("the bucket's first check", checked_bucket, _FIRST_CHECK_TIMEOUT)
+        if counted_until := _progress(decision, bucket).get("counted_until"):
+            return (
+                f"Another deployment is counting, or has counted after this one's data: {bucket['url']} has its "
+                f"increments up to {format_time(counted_until)}. If it should keep counting, don't resume this one."
+            )
+    return ""
 
 
 def take_over(deployment: Deployment, decision: Decision) -> Decision:

@@ -189,7 +189,7 @@ def takeover(*, is_complete=True, counted_until=None, count_epoch=COUNT_EPOCH):
 @pytest.fixture
 def bucket(kube, backup, monkeypatch):
     """Return the status of a bucket that this deployment has continued from. Tests may change it."""
-    for name in ("_TIMEOUT", "_PROBLEM_TIMEOUT", "_POLL_INTERVAL"):
+    for name in ("_TIMEOUT", "_PROBLEM_TIMEOUT", "_FIRST_CHECK_TIMEOUT", "_POLL_INTERVAL"):
         monkeypatch.setattr(f"cli.takeover.{name}", 0)
     template = {"spec": {"containers": [{"env": [{"name": "OFFSITE_URL", "value": "s3://numbers"}]}]}}
     kube.put({**named("Deployment", NAMESPACE, "etcd-backup"), "spec": {"template": template}})
@@ -281,7 +281,7 @@ def test_doubt_refuses_only_the_first_resume(run, replica, backup, bucket, capsy
 def test_interrupted_takeover_is_checked_again(run, replica, bucket, monkeypatch, capsys):
     replica.put_on_hold("loss")
     with monkeypatch.context() as patch:
-        patch.setattr("cli.takeover.bucket_status", Mock(side_effect=KeyboardInterrupt))
+        patch.setattr("cli.takeover.bucket_status", Mock(side_effect=[bucket, KeyboardInterrupt]))
         with pytest.raises(KeyboardInterrupt, match="counting stays on hold"):
             run("resume", "--yes")
     assert replica.reasons == ["takeover"]
@@ -301,7 +301,9 @@ def test_refused_takeover_keeps_operators_hold(run, replica, bucket, monkeypatch
 
 def test_prompt_begins_with_other_deployment(run, replica, bucket, monkeypatch):
     replica.put_on_hold("loss")
-    bucket |= takeover(is_complete=False, counted_until=COUNTED_UNTIL)
+    checked = bucket | takeover(is_complete=False, counted_until=COUNTED_UNTIL)
+    monkeypatch.setattr("cli.takeover._FIRST_CHECK_TIMEOUT", 600)
+    monkeypatch.setattr("cli.takeover.bucket_status", Mock(side_effect=[bucket, checked]))
     questions = answer_questions(monkeypatch, "n")
 
     assert (run("resume"), replica.reasons) == (1, ["loss"])

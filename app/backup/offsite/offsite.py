@@ -357,10 +357,15 @@ class Offsite:
             if newest and self._backlog.continues(newest.cluster, newest.version.revision):
                 self._complete_at = complete.as_of
         if complete.count_epoch and (complete.is_taking_over if is_writer else self._awaits_resume):
-            if self._takeover is None or self._takeover.count_epoch != complete.count_epoch:
-                self._takeover = Takeover(self._bucket, self._follower.etcd, complete, STOP_TIME)
-            self._takeover.check(complete, self._newest_object)
+            self._check_takeover(complete)
         return True
+
+    def _check_takeover(self, current: CountAtRevision) -> None:
+        takeover = self._takeover
+        if takeover is None or takeover.count_epoch != current.count_epoch:
+            takeover = Takeover(self._bucket, self._follower.etcd, current, STOP_TIME)
+        takeover.check(current, self._newest_object)
+        self._takeover = takeover  # only now, because its status before the first check would mean "no increments"
 
     def _upload_backlog(self, complete: CountAtRevision) -> None:
         if lines := self._backlog.lines(complete.cluster):
