@@ -1,13 +1,19 @@
 """The warnings that explain why `pulumi up` is waiting. tests/control_plane tests them with a real scheduler."""
 
+import re
+import threading
+
 import pulumi
 import pytest
 
 from cli.deployed import rollouts
 from ha_counter.checks import watcher
 from ha_counter.errors import CommandError
+from ha_counter.kube.cluster import Cluster
 from ha_counter.kube.objects import PART_OF, named
 from ha_counter.names import Workload
+from tests.api_server import write_kubeconfig
+from tests.app.fake_http_server import FakeHttpServer, json_answer
 from tests.infra import program_run
 from tests.infra.configs import dev_config
 from tests.tools.in_memory_kube import InMemoryKube
@@ -39,13 +45,14 @@ class StuckCluster(InMemoryKube):
     def add_event(self, reason, message):
         self.add("Event", reason, type="Warning", reason=reason, message=message, involvedObject={"uid": "etcd-0"})
 
-    def find(self, path, subject):
-        if path == f"/api/v1/namespaces/{NAMESPACE}/services/svc-counter:8080/proxy/healthz":
+    def get_from_service(self, namespace, service, port, path):
+        url = f"{service}.{namespace}:{port}{path}"
+        if url == f"svc-counter.{NAMESPACE}:8080/healthz":
             return self.health
-        if path == f"/api/v1/namespaces/{NAMESPACE}/services/etcd-backup:8082/proxy/status":
+        if url == f"etcd-backup.{NAMESPACE}:8082/status":
             bucket = self.buckets.pop(0) if self.buckets[1:] else self.buckets[0]
             return {"offsite": {"age": None, "problem": None, "read_only": False, "is_readable": True, **bucket}}
-        assert path == f"/api/v1/namespaces/{NAMESPACE}/services/etcd-controller:8082/proxy/status"
+        assert url == f"etcd-controller.{NAMESPACE}:8082/status"
         self.polls += 1
         return {"says": "the bucket may have a count", "urgent": self.is_urgent}
 
@@ -211,6 +218,24 @@ def test_last_warning_says_how_to_resume(cluster, warnings_of_up):
     cluster.health = {"hold": "Counting is on hold. Run `ha-counter resume --namespace ha-counter`."}
 
     assert warnings_of_up()[-1] == "Counting is on hold. Run `ha-counter resume --context prod --namespace ha-counter`."
+
+
+def test_unanswered_proxy_request_is_sent_only_once(cluster, tmp_path, monkeypatch):
+    messages, may_answer = [], threading.Event()
+    monkeypatch.setattr("ha_counter.kube.connection.PROXY_TIMEOUT", 0.2)
+    monkeypatch.setattr(pulumi.log, "info", lambda text, *_: messages.append(text))
+    request = f"GET /api/v1/namespaces/{NAMESPACE}/services/svc-counter:8080/proxy/healthz"
+
+    with FakeHttpServer({request: lambda _: (may_answer.wait(), json_answer({}))[1]}) as api_server:
+        cluster.get_from_service = Cluster("test", write_kubeconfig(tmp_path, api_server.url)).get_from_service
+        program_run.run_program(dev_config())
+        wait_until(lambda: request in api_server.requests)
+        may_answer.set()
+
+    assert api_server.requests.count(request) == 1
+    assert re.fullmatch(
+        "The hold was not checked, .* `ha-counter status .*--namespace ha-counter` shows it.", *messages
+    )
 
 
 @pytest.fixture

@@ -79,9 +79,12 @@ async def watch(
         with suppress(CommandError):  # the user may lack the permission `services/proxy`
             if problem := await asyncio.to_thread(watcher.lasting_bucket_problem):
                 pulumi.log.warn(problem)
-    with suppress(CommandError):
+    try:
         if advice := await asyncio.to_thread(watcher.advice_on_hold):
             pulumi.log.warn(advice)
+    except CommandError:
+        status_command = f"ha-counter status {command_flags(address[1], namespace)}"
+        pulumi.log.info(f"The hold was not checked, because no replica could be queried. `{status_command}` shows it.")
 
 
 class _Watcher:
@@ -168,7 +171,9 @@ class _Watcher:
     def advice_on_hold(self) -> str:
         """Return why counting is on hold and what to do, or "" if it is not on hold. Raises CommandError."""
         # Unlike `/status`, `/healthz` needs no token.
-        health = self._get_from_service("svc-counter", PORTS[Workload.COUNTER]["http"], "/healthz")
+        health = self._cluster.get_from_service(
+            self._namespace, "svc-counter", PORTS[Workload.COUNTER]["http"], "/healthz"
+        )
         return self._add_context(health.get("hold", ""))
 
     def _stopping_replicas(self) -> list[Object]:
@@ -198,12 +203,8 @@ class _Watcher:
                 yield message, f"The members are not ready yet. The controller says: {message}"
 
     def _status_of(self, workload: Workload) -> Object:
-        """Return a workload's `/status`, or {} if it has no Service yet. Raises CommandError."""
-        return self._get_from_service(workload, PORTS[workload]["metrics"], "/status")
-
-    def _get_from_service(self, name: str, port: int, path: str) -> Object:
-        service = f"{name}:{port}"
-        return self._cluster.find(f"/api/v1/namespaces/{self._namespace}/services/{service}/proxy{path}", service) or {}
+        """Return a workload's `/status`. Raises CommandError."""
+        return self._cluster.get_from_service(self._namespace, workload, PORTS[workload]["metrics"], "/status")
 
     def _add_context(self, message: str) -> str:
         """Add `--context` to the commands in a pod's message. Pods know only their namespace."""

@@ -106,13 +106,25 @@ class Cluster:
                 return None
             raise
 
+    def get_from_service(self, namespace: str, service: str, port: int, path: str) -> Object:
+        """Return a pod's JSON response, through the API server's proxy. This fails within a few seconds."""
+        proxied_path = f"/api/v1/namespaces/{namespace}/services/{service}:{port}/proxy{path}"
+        return self.request("GET", proxied_path, f"{service}:{port}", is_proxied=True)
+
     def request(
-        self, method: str, path: str, subject: str, body: Object | None = None, content_type: str = "application/json"
+        self,
+        method: str,
+        path: str,
+        subject: str,
+        body: Object | None = None,
+        content_type: str = "application/json",
+        *,
+        is_proxied: bool = False,
     ) -> Object:
         """Send a request, and return the parsed response. Error messages begin with `subject`."""
         try:
             content = None if body is None else json.dumps(body).encode()
-            status, response = self._connection.request(method, path, content, content_type)
+            status, response = self._connection.request(method, path, content, content_type, is_proxied=is_proxied)
             if status < HTTPStatus.MULTIPLE_CHOICES:
                 return dict(json.loads(response))
         except (HTTPError, ValueError) as error:

@@ -29,6 +29,10 @@ from ha_counter.kube.kubeconfig import Context, Fields
 CONNECT_TIMEOUT = 5.0
 RESPONSE_TIMEOUT = 30.0
 
+# The response timeout for requests that the API server passes on to a pod, which are not retried. On many EKS and
+# private GKE clusters, a firewall drops them. A replica itself waits three seconds for etcd.
+PROXY_TIMEOUT = 4.0
+
 # The number of connections to keep open, for the built-in engine's threads.
 _POOL_SIZE = 16
 
@@ -60,13 +64,17 @@ class Connection:
         except Exception as error:
             raise CommandError(f"{context} can't be used: {error}") from error
 
-    def request(self, method: str, path: str, body: bytes | None, content_type: str) -> tuple[int, bytes]:
-        """Return the response's status and body. Raises urllib3's HTTPError."""
+    def request(
+        self, method: str, path: str, body: bytes | None, content_type: str, *, is_proxied: bool = False
+    ) -> tuple[int, bytes]:
+        """Return the response's status and body. `is_proxied` marks a request to a pod. Raises urllib3's HTTPError."""
         headers = urllib3.HTTPHeaderDict({"Accept": "application/json", "Content-Type": content_type})
         for name, value in self._headers():
             headers.add(name, value.encode().decode("latin-1"))  # so that it is sent as UTF-8
-        timeout = urllib3.Timeout(connect=CONNECT_TIMEOUT, read=RESPONSE_TIMEOUT)
-        response = self._pool.request(method, self.server + path, body=body, headers=headers, timeout=timeout)
+        timeout = urllib3.Timeout(connect=CONNECT_TIMEOUT, read=PROXY_TIMEOUT if is_proxied else RESPONSE_TIMEOUT)
+        response = self._pool.request(
+            method, self.server + path, body=body, headers=headers, timeout=timeout, retries=0 if is_proxied else None
+        )
         return response.status, response.data
 
     def open_websocket(self, path: str) -> websocket.WebSocket:
