@@ -15,9 +15,9 @@ from ha_counter.errors import CommandError
 
 _WRONG_ENCODING = "the file is not text in one encoding that can be read: save it as CSV, in UTF-8"
 
-# Matches what a list in another encoding leaves, which could pass for a title: a zero byte, a run of invalid bytes, or
-# the next file's byte order mark in the middle of a line.
-_OTHER_ENCODING = re.compile("\0|\ufffd{3}|[^\r\n\ufeff]\ufeff")
+# Matches what a list in another encoding leaves, which could pass for a title: a zero byte, or the next file's byte
+# order mark in the middle of a line.
+_OTHER_ENCODING = re.compile("\0|[^\r\n\ufeff]\ufeff")
 
 # The comma comes last, because it may be part of a number in lines with another delimiter.
 _DELIMITERS = "\t|;,"
@@ -30,10 +30,14 @@ _NUMBER = re.compile(r"0*([0-9]{1,16})(?:[.,]00?)?")
 _NO_NUMBER = ("", "null", r"\n")  # in lowercase; PostgreSQL and MySQL export NULL as \N
 
 # Matches a cell that was meant to be a number, so that its line is no header. Spreadsheets' errors begin with #.
-_FAILED_NUMBER = re.compile(r"\d|^[#=]|^(n/?a|nan|-?inf(inity)?|none|error|unknown|true|false|\W+)$", re.IGNORECASE)
+# U+FFFD stands for a letter in another encoding.
+_FAILED_NUMBER = re.compile(
+    r"\d|^[#=]|^(n/?a|nan|-?inf(inity)?|none|error|unknown|true|false|[^\w\ufffd]+)$", re.IGNORECASE
+)
 
 # Once the table has begun, a line is a header only if it has such a column, or repeats an earlier header.
 _HEADER_WORD = re.compile(r"max|highest|number|total|value", re.IGNORECASE)
+_COLUMN_NAME = re.compile(rf"({_HEADER_WORD.pattern})(\(.*\))?", re.IGNORECASE)
 
 _RULER_OR_ROW_COUNT = re.compile(r'[-=+|:,;"\s\u2500-\u257f]+|\(\d+ [^\d()]+\)|\d+ rows? (in set|selected)\b.*')
 
@@ -129,8 +133,9 @@ def _decode(content: bytes) -> str:
     text = content.decode(json.detect_encoding(content), errors="replace")
     if _OTHER_ENCODING.search(text):
         raise CommandError(_WRONG_ENCODING)
-    # Concatenated files have several byte order marks. SQLite and psql can draw tables with box characters.
-    return text.replace("\ufeff", "").replace("\u2502", "|")
+    # Concatenated files have several byte order marks, and Windows' `copy a+b` ends them with Ctrl-Z. SQLite and psql
+    # can draw tables with box characters.
+    return text.replace("\ufeff", "").replace("\x1a", "\n").replace("\u2502", "|")
 
 
 def _read_rows(text: str) -> list[_Row]:
@@ -176,12 +181,17 @@ def _without_empty_columns(rows: Sequence[_Row]) -> Sequence[_Row]:
 def _reject_expanded_output(rows: Sequence[_Row]) -> None:
     """Raise CommandError if each column has a line of its own, so that `max | 1449` would pass for a counter.
 
-    Without `-[ RECORD 1 ]`, one such record differs from a header and a counter only by the place of the word `max`.
+    Without `-[ RECORD 1 ]`, one such record differs from a header and a counter only by the place of the word `max`,
+    unless a ruler follows the header.
     """
-    cells = [row.cells for row in rows if not _RULER_OR_ROW_COUNT.fullmatch(row.text)]
-    match cells:
+    table = [row for row in rows if not _RULER_OR_ROW_COUNT.fullmatch(row.text)]
+    match [row.cells for row in table]:
+        case [_, _] if table[1].line_number > table[0].line_number + 1:
+            is_expanded = False
         case [[_, name], [column, _]] if _HEADER_WORD.match(column) and not _HEADER_WORD.match(name):
-            is_expanded = not _FAILED_NUMBER.search(name) and name.lower() not in _NO_NUMBER
+            # `number_seq` may be a counter as well as a column, so look for a header such as `last_value`, too.
+            is_column = _COLUMN_NAME.fullmatch(column) or (table[1].delimiter == "|" and not _HEADER_WORD.search(name))
+            is_expanded = bool(is_column) and not _FAILED_NUMBER.search(name) and name.lower() not in _NO_NUMBER
         case _:
             is_expanded = any(row.text.startswith("-[ ") for row in rows)
     if is_expanded:

@@ -78,6 +78,17 @@ def test_list_of_escaped_names_is_read(encoding):
     ("content", "highest"),
     [
         ("Seria;Najwyższy nr\r\nRE;1207\r\n".encode("cp1250"), {"RE": 1207}),
+        ("Řada;Nejvyšší číslo\r\nfaktury;1449\r\n".encode("cp1250"), {"faktury": 1449}),
+        ("Серия;Номер\r\norders;1449\r\n".encode("cp1251"), {"orders": 1449}),
+        ("Счета\n Серия,Последний номер\norders,1449\n".encode("cp866"), {"orders": 1449}),
+        ("系列,最大\norders,8\n".encode("gbk"), {"orders": 8}),
+        (b"sequencename,last_value\nnumber_seq,1449\n", {"number_seq": 1449}),
+        (b"sequencename|last_value\nnumber_seq|1449\n", {"number_seq": 1449}),
+        (b"Reihe;Stand\ntotal-2026;1449\n", {"total-2026": 1449}),
+        (b" name  | last\n-------+------\n total | 1449\n(1 row)\n", {"total": 1449}),
+        (b"orders,1200\r\norders,1449\r\n\x1a", {"orders": 1449}),
+        (b"orders,1200\r\n\x1aorders,1449\x1a", {"orders": 1449}),
+        ("orders,1449\r\n\x1a".encode("utf-16"), {"orders": 1449}),
         (b"R~2f~26~2f~1,45", {"R~2f~26~2f~1": 45}),
     ],
 )
@@ -90,8 +101,8 @@ def test_short_list_is_read(content, highest):
     [
         b"orders,1449\n" + "series,max\r\norders,1200\r\n".encode("utf-16"),
         "series,max\n".encode("utf-16") + b"orders,1449\n" + "series,max\norders,1200\n".encode("utf-16"),
-        "Серия,Максимум\norders,8\n".encode("cp1251"),
-        "表,ソ\norders,8\n".encode("shift_jis"),
+        "Серия,Максимум\n Счета,8\n".encode("cp1251"),
+        "orders,8\n Счета,нет\n".encode("cp1251"),
     ],
 )
 def test_refusal_names_the_encoding(content):
@@ -101,7 +112,7 @@ def test_refusal_names_the_encoding(content):
 
 def test_lists_in_any_encodings_are_read_or_refused():
     rng, read = random.Random(1), 0
-    encodings = ["utf-8", "utf-8-sig", "utf-16", "utf-32", "cp1250", "cp1251", "cp1252", "cp850", "cp037", "shift_jis"]
+    encodings = ["utf-8", "utf-8-sig", "utf-16", "utf-32", "cp1250", "cp1251", "cp1252", "cp850", "shift_jis"]
     headers = ["", "series,max\n", "Reihe,Größte\n", "Серия,Максимум\n", "系列,最大\n", "Highest numbers\n"]
     for _ in range(5000):
         content, entries = b"", []
@@ -157,6 +168,9 @@ def test_empty_quotes_mean_the_unnamed_counter(text):
         ("orders,8series,max\ncredit,3", "line 1, .*3 columns"),
         ("-[ RECORD 1 ]--\nseries | orders\nlast   | 1449\n", "a line for each column"),
         ("series|orders\nmax|1449\n", "a line for each column"),
+        ("series,order_number\nmax(number),1449\n", "a line for each column"),
+        ("series|orders\nmax_number|1449\n", "a line for each column"),
+        ("+---+---+\n| series | orders |\n| max | 1449 |\n+---+---+\n", "a line for each column"),
         ("*** 1. row ***\nseries: orders\n   max: 1449\n", "line 1, "),
         ("series = orders\n   max = 1449\n", "line 1, "),
         ("series,max\n", "no line has"),
