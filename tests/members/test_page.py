@@ -37,13 +37,8 @@ CLICK_AT = """
 const [times, done] = arguments;
 for (const timeStamp of times) {
   const event = Object.defineProperty(new Event("submit", { cancelable: true }), "timeStamp", { value: timeStamp });
-  const send = window.fetch;
-  let isSent = false;
-  window.fetch = (...request) => ((isSent = true), send(...request));
-  const before = document.getElementById("message").textContent;
   document.querySelector("form").dispatchEvent(event);
-  window.fetch = send;
-  while (isSent && document.getElementById("message").textContent === before) await new Promise(setTimeout);
+  while (document.getElementById("button").ariaDisabled === "true") await new Promise(setTimeout);
 }
 done();
 """
@@ -282,6 +277,17 @@ def test_long_names_fit_a_phone(page, gateway, node):
     assert page.driver.execute_script("return document.documentElement.scrollWidth") == 390
 
 
+@pytest.mark.parametrize("revision", [12_345_678, 123_000_456_789])
+def test_members_fit_a_small_phone(page, gateway, revision):
+    leader = {"name": "etcd-0", "leads": True, "votes": True, "revision": revision, "bytes": 1234.5 * 2**20}
+    lost = {"name": "etcd-1", "leads": None, "votes": None, "revision": None, "bytes": None}
+    gateway.changes["/status"] = {"members": [leader, lost]}
+    page.emulate_screen(size=(360, 740))
+    page.driver.get(gateway.url)
+    wait_for("the revision", lambda: f"{revision:,}" in page["members"])
+    assert page.driver.execute_script("return document.documentElement.scrollWidth") == 360
+
+
 def test_encoded_name_is_decoded(page, gateway):
     page.driver.get(f"{gateway.url}/#a%7Eb")
     wait_for("the total", lambda: page.count() == TOTALS["a~b"])
@@ -351,6 +357,41 @@ def test_button_is_busy_until_click_is_answered(page, gateway):
     assert button() == ("Count one", "false")
 
 
+def test_next_click_clears_the_last_number(page, gateway):
+    page.driver.get(f"{gateway.url}/#cleared")
+    page.button().click()
+    wait_for("the value", lambda: page["message"] == "Yours is 1.")
+    gateway.stalled.add("/increment/cleared")
+    page.click_once()
+    assert (page.button().text, "Yours" in page["message"]) == ("Counting…", False)
+
+
+def test_pressed_enter_key_counts_once(page, gateway):
+    def press_enter(*, is_repeat):
+        event = {"type": "keyDown", "key": "Enter", "text": "\r", "windowsVirtualKeyCode": 13, "autoRepeat": is_repeat}
+        page.driver.execute_cdp_cmd("Input.dispatchKeyEvent", event)
+
+    page.driver.get(f"{gateway.url}/#pressed")
+    page.driver.execute_script("arguments[0].focus()", page.button())
+    press_enter(is_repeat=False)
+    wait_for("the value", lambda: page["message"] == "Yours is 1.")
+    gateway.wait_for_polls("/status", 2)  # longer than a double click
+    gateway.stalled.add("/increment/pressed")
+
+    press_enter(is_repeat=True)
+
+    assert page.button().text == "Count one"
+
+
+def test_click_without_quorum_gets_one_sentence(run, page, gateway):
+    page.driver.get(f"{gateway.url}/#unconfirmed")
+    with hanging(run, "etcd1", "etcd2"):
+        page.button().click()
+        expected = "Retrying this click, which counts only once, because etcd has not confirmed it."
+        wait_for("the message", lambda: page["message"] == expected)
+    wait_for("the value", lambda: page["message"] == "Yours is 1.")
+
+
 def test_click_on_invalid_total_shows_the_repair(programs, folder, page, gateway):
     etcdctl(programs, folder, "put", "n/typo", "12x")
     try:
@@ -366,7 +407,7 @@ def test_retried_click_shows_last_response(page, gateway):
     gateway.failing.add("/increment/retried")
     page.driver.get(f"{gateway.url}/#retried")
     page.button().click()
-    assert re.fullmatch("Retrying.*error 502", wait_for("the message", lambda: page["message"]))
+    assert re.fullmatch("Retrying.*error 502.", wait_for("the message", lambda: page["message"]))
 
 
 def test_state_gets_old_together_with_total(page, gateway):
@@ -430,7 +471,7 @@ def test_hold_is_shown_and_refuses_click(programs, folder, run, page, gateway):
         wait_for("the hold", lambda: "on hold" in page["state"])
         assert texts(page, "#state.trouble p")[0].startswith(f"{reason} To continue, run ha-counter resume")
         page.button().click()
-        wait_for("the refusal", lambda: page["message"].endswith(f"was refused: {reason}"))
+        wait_for("the refusal", lambda: page["message"].endswith("was refused: counting was on hold."))
         assert page.violations() == []
     wait_for("the end of the hold", lambda: page["state"] == browser.HEALTHY)
     increment(run, "stopped")

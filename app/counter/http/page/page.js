@@ -332,7 +332,8 @@ async function poll() {
 
 // The messages of 503 errors that last until an operator acts: a hold, and an invalid total. That may take hours, so a
 // retry would count when nobody waits for the number any more.
-const NEEDS_OPERATOR = /^Counting is on hold.*?\.|etcd's key \S+ must be a whole number.*/;
+const ON_HOLD = /^Counting is on hold/;
+const INVALID_TOTAL = /etcd's key \S+ must be a whole number.*/;
 
 class TemporaryError extends Error {}
 
@@ -354,10 +355,11 @@ async function increment(name, key) {
   const response = await send(withCounter("increment", name), { method: "POST", headers: { "Idempotency-Key": key } });
   if (!response.ok) {
     const { message = `error ${response.status}`, outcome } = await response.json().catch(() => ({}));
-    const [reason] = message.match(NEEDS_OPERATOR) ?? [];
-    if (reason) throw new Refusal(reason);
+    if (ON_HOLD.test(message)) throw new Refusal("counting was on hold."); // this text outlasts the hold
+    if (INVALID_TOTAL.test(message)) throw new Refusal(message.match(INVALID_TOTAL)[0]);
     // A proxy's error has no `outcome`, and is never final. A gateway may respond with 404 while no replica is ready.
-    if (!outcome || response.status >= 500) throw new TemporaryError(message);
+    if (!outcome) throw new TemporaryError(`a proxy has responded with error ${response.status}`);
+    if (response.status >= 500) throw new TemporaryError("etcd has not confirmed it");
     if (response.status === 409) return "This click may have been counted, but its number is lost.";
     throw new Refusal(message);
   }
@@ -368,6 +370,8 @@ async function increment(name, key) {
 async function submitIncrement(name) {
   const key = crypto.getRandomValues(new Uint32Array(4)).join("-"); // randomUUID needs HTTPS
   let refusalText = "This click was refused";
+  click = null;
+  showCounter();
   for (setCounting(true); isCounting; ) {
     try {
       showClick(name, await increment(name, key));
@@ -378,8 +382,8 @@ async function submitIncrement(name) {
         setCounting(false);
       } else {
         refusalText = "This click may have been counted, but its retry was refused";
-        const cause = error instanceof TemporaryError ? `Last response: ${error.message}` : "No response yet.";
-        showClick(name, `Retrying. The click will be counted only once. ${cause}`);
+        const cause = error instanceof TemporaryError ? error.message : "there is no response yet";
+        showClick(name, `Retrying this click, which counts only once, because ${cause}.`);
         await sleep(INTERVAL);
       }
     }
@@ -392,6 +396,11 @@ document.querySelector("form").addEventListener("submit", (event) => {
   if (!counter.isValid) return showClick(counter.name, "Not counted: the name is invalid.");
   lastClick = event.timeStamp;
   submitIncrement(counter.name);
+});
+
+// A key that stays pressed repeats, and the browser would take each Enter for a click.
+$("button").addEventListener("keydown", (event) => {
+  if (event.repeat && event.key === "Enter") event.preventDefault();
 });
 
 selectFromUrl();
