@@ -98,9 +98,10 @@ def deployed_by(stack):
     return cluster(*NODES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "ha-counter"}}, record)
 
 
-def test_renamed_stack_needs_only_an_annotation(deploy):
+def test_renamed_stack_is_told_its_steps(deploy):
     with pytest.raises(
-        CommandError, match=r"(?s)only renamed that stack, the command below is enough.*kubectl.* annotate"
+        CommandError,
+        match=r"(?s)only renamed that stack, run the command below.*offsiteFormerOwner.*kubectl.* annotate",
     ):
         deploy(deployed_by("old-name"), {})
 

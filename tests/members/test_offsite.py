@@ -512,7 +512,7 @@ def test_renamed_stack_begins_no_hold(running, start):
     running.backup.close()
 
     renamed = start(running.endpoints, "running", offsite_owner="numbers/live")
-    wait_for_problem(renamed, "another stack owns the bucket")
+    assert "If you have renamed that stack" in wait_for_problem(renamed, "another stack owns the bucket")
     renamed.close()
     wait_until_copied(
         start(running.endpoints, "running", offsite_owner="numbers/live", offsite_former_owner="numbers/prod")

@@ -317,9 +317,9 @@ class Offsite:
             raise OffsiteError(
                 Reason.OTHER_STACK,
                 f"{url} has the count of {newest.owner}, not of {self._owner}. Give this stack another offsiteUrl, or "
-                "set offsiteReadOnly for a rehearsal. Only if this stack should take over that count, stop the other "
-                f"stack, and run `pulumi config set offsiteFormerOwner {newest.owner} --stack {stack}` (with "
-                "HaCounter, set the argument offsite_former_owner). Then deploy again",
+                "set offsiteReadOnly for a rehearsal. If you have renamed that stack to this one, or have stopped it "
+                f"to take over its count, run `pulumi config set offsiteFormerOwner {newest.owner} --stack {stack}` "
+                "(with HaCounter, set the argument offsite_former_owner). Then deploy again",
             )
 
     def _upload_snapshot_if_due(self, cluster: int) -> bool:

@@ -47,7 +47,8 @@ def describe_conflict(namespace: str, owner: str, stack: str, kubectl: str) -> s
     return (
         f"The namespace {namespace} belongs to {owner_in_words}, not to {stack}, so nothing was changed. Give this "
         "stack another `namespace`.\n"
-        "If you have only renamed that stack, the command below is enough. To take over another stack's deployment, "
-        'first stop it as described under "Stacks and namespaces" in docs/pulumi.md.\n'
+        "If you have only renamed that stack, run the command below. With a bucket, also set `offsiteFormerOwner` to "
+        "the old PROJECT/STACK, or the uploads stop. To take over another stack's deployment, first stop it as "
+        'described under "Stacks and namespaces" in docs/pulumi.md.\n'
         f"  {kubectl} --namespace {namespace} annotate --overwrite configmap etcd-cluster {OWNER_ANNOTATION}={stack}"
     )
