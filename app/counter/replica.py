@@ -137,7 +137,8 @@ class Replica:
 
     def advice_on_hold(self) -> str:
         """Return why counting is on hold and what an operator has to do, or "" if it is not on hold."""
-        return add_flags(hold.advice(), {"--namespace": self._settings.namespace}) if (hold := self.hold) else ""
+        advice = hold.advice(is_rehearsal=self._settings.is_rehearsal) if (hold := self.hold) else ""
+        return add_flags(advice, {"--namespace": self._settings.namespace})
 
     @property
     def has_receipt(self) -> bool:

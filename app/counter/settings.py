@@ -80,3 +80,6 @@ class Settings(EtcdSettings):
         "false to keep counting in a count epoch that no operator has accepted, or true (default: true)",
         "true",
     )
+    is_rehearsal: bool = variable(
+        "OFFSITE_READ_ONLY", parse_boolean, "true in a rehearsal, which stays on hold, or false (default)", "false"
+    )

@@ -94,8 +94,10 @@ class Hold:
         causes = ", and because ".join(_CAUSES[reason] for reason in self.reasons)
         return f"Counting is on hold since {format_time(self.since)}, because {causes}"
 
-    def advice(self) -> str:
+    def advice(self, *, is_rehearsal: bool = False) -> str:
         """Return `describe`, and what an operator has to do."""
+        if is_rehearsal:
+            return f"{self.describe()}. Leave a rehearsal on hold, because it would return duplicates."
         caution = "First make sure that the operator's hold may end. " if self.needs_person else ""
         return f"{self.describe()}. {caution}{_REMEDIES[self.reason]}."
 

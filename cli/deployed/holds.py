@@ -93,13 +93,20 @@ def print_advice(deployment: Deployment) -> None:
     """Say so if counting is known to be on hold, and what to do."""
     with suppress(CommandError):
         if hold := read(deployment).hold:
-            print(deployment.complete_commands(hold.advice()), file=sys.stderr)
+            is_rehearsal = "OFFSITE_READ_ONLY" in (_replica_variables(deployment) or {})
+            print(deployment.complete_commands(hold.advice(is_rehearsal=is_rehearsal)), file=sys.stderr)
 
 
 def is_automatic(deployment: Deployment) -> bool:
     """Return whether a loss or another history puts counting on hold. Without replicas, assume the default."""
+    variables = _replica_variables(deployment)
+    return variables is None or variables.get(_HOLD_AFTER_LOSS) == "true"
+
+
+def _replica_variables(deployment: Deployment) -> dict[str, str | None] | None:
+    """Return the environment variables of the replicas' pod template, or None if there is no Deployment."""
     counter = deployment.kube.get(named("Deployment", deployment.namespace, "counter-deployment"))
-    return counter is None or variables_of(counter["spec"]["template"]).get(_HOLD_AFTER_LOSS) == "true"
+    return None if counter is None else variables_of(counter["spec"]["template"])
 
 
 def describe_loss(deployment: Deployment) -> str:

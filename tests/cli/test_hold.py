@@ -174,6 +174,16 @@ def test_restore_ends_with_advice_only_on_hold(run, replica, capsys):
     assert capsys.readouterr().err.endswith(f"Then run `ha-counter resume --context prod --namespace {NAMESPACE}`.\n")
 
 
+@pytest.mark.usefixtures("backup")
+def test_rehearsal_is_not_advised_to_resume(run, kube, replica, capsys):
+    template = {"spec": {"containers": [{"env": [{"name": "OFFSITE_READ_ONLY", "value": "true"}]}]}}
+    kube.put({**named("Deployment", NAMESPACE, "counter-deployment"), "spec": {"template": template}})
+    replica.put_on_hold("loss")
+
+    assert run("restore", "latest", "--yes") == 0
+    assert f"{LOSS}. Leave a rehearsal on hold" in capsys.readouterr().err
+
+
 # With a bucket
 
 COUNTED_UNTIL = COUNT_EPOCH + 60

@@ -60,6 +60,13 @@ def test_setting_hold_reaches_the_pods(hold, holds_after_loss, first_record):
     assert controller_pod.get("FIRST_RECORD_UID", "") == first_record
 
 
+def test_replicas_know_that_they_rehearse():
+    run = run_program(dev_config() | CHANGES["offsite"] | {"offsiteReadOnly": "true"})
+
+    replicas = run.find("kubernetes:apps/v1:Deployment", "counter-deployment").inputs["spec"]["template"]
+    assert variables_of(replicas)["OFFSITE_READ_ONLY"] == "true"
+
+
 def test_keys_and_passwords_are_always_secret():
     run = config_run("registry-login")
     keys = [key.inputs[form] for key in run.of_type(KEY) for form in ("privateKeyPem", "privateKeyPemPkcs8")]

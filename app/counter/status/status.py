@@ -87,7 +87,7 @@ class StatusReader:
         etcdctl = f"etcdctl --endpoints={endpoint.host}:{endpoint.port}" if log_folder else ETCDCTL_IN_POD
         hold = self._replica.hold
         troubles = [
-            *([hold.advice()] if hold else ()),
+            *([hold.advice(is_rehearsal=self._settings.is_rehearsal)] if hold else ()),
             *self._certificate_problems(certificates),
             *problems.of_replica(
                 can_count=self._replica.can_count, has_read_count=totals is not None, log_folder=log_folder

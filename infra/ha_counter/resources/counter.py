@@ -126,6 +126,7 @@ def _pods(shared: SharedArgs, endpoints: Endpoints, clients: core.ConfigMap) -> 
             "KEY_RETENTION": str(shared.settings["key_retention"]),
             "REQUIRE_IDEMPOTENCY_KEY": "true" if shared.settings["require_idempotency_key"] else "false",
             "HOLD_AFTER_LOSS": "false" if shared.settings["hold"] == "never" else "true",
+            **({"OFFSITE_READ_ONLY": "true"} if shared.settings["offsite_read_only"] else {}),
             "LOG_LEVEL": shared.settings["counter_log_level"],
             "LOOPBACK_PORT": str(LOOPBACK_PORT),
             "COUNTER_CLIENTS": core.EnvVarSourceArgs(

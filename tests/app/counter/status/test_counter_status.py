@@ -1,17 +1,20 @@
 """The complete response of `/status`, with a fake controller and a fake backup service."""
 
 import json
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
 from prometheus_client import CollectorRegistry
 
 from counter import __version__
+from counter.metrics import Metrics
 from counter.protocol import holding
+from counter.replica import Replica
 from counter.status import status
 from counter.status.status import StatusReader
 from etcd.endpoints import Endpoint
-from etcd.keys import repair_hint, total_key
+from etcd.keys import RESUMED, repair_hint, total_key
 from service.metrics_port import serve_metrics
 from tests.app.counter.replica_settings import SETTINGS
 from tests.waiting import wait_until
@@ -86,6 +89,18 @@ def test_status_begins_with_advice_on_hold(replica, reader_of):
 
     assert answer["hold"] == {"since": replica.hold.since, "reason": "manual", "other_reasons": []}
     assert answer["troubles"][0].endswith("has stopped it. To continue, run `ha-counter resume --namespace a`.")
+
+
+def test_rehearsal_is_not_advised_to_resume(store, unused_ports):
+    store.put(RESUMED, b"0 0")
+    settings = replace(SETTINGS, etcd_endpoints=[Endpoint("127.0.0.1", unused_ports[0])], is_rehearsal=True)
+    with closing(Replica(store, settings, Metrics())) as replica:
+        wait_until(lambda: replica.hold)
+
+        troubles = json.loads(StatusReader(replica, settings).read().result())["troubles"]
+
+        assert troubles[0] == replica.advice_on_hold()
+        assert troubles[0].endswith("lost. Leave a rehearsal on hold, because it would return duplicates.")
 
 
 def test_unanswered_parts_are_null_after_timeout(store, reader_of, unused_ports, monkeypatch):
