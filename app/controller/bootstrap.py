@@ -96,7 +96,7 @@ class _Situation:
         return must_merge(self.request, self.facts.bucket)
 
     @property
-    def is_held_by_other_history(self) -> bool:
+    def awaits_merge(self) -> bool:
         """Whether members must not start, because another deployment has continued the count from the same bucket.
 
         This deployment would return the same values again. So it waits until an operator runs `ha-counter restore`
@@ -204,7 +204,7 @@ def bootstrap(record: Record, facts: Facts, token: str) -> Decision:
         return Decision(
             Rule.COME_BACK, "the members wait while the backup service checks the bucket for newer data", record
         )
-    if situation.is_held_by_other_history:
+    if situation.awaits_merge:
         return Decision(Rule.RESTORE, _other_history_message(situation), record, is_urgent=True)
     if not situation.is_quorum_lost:
         return _start_members(situation)

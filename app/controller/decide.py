@@ -12,14 +12,14 @@ from controller.bootstrap import bootstrap, has_source, members_on_restored_volu
 from controller.decision import Decision, DeleteClaim, DeletePod, Rule, Scale, pod_names
 from controller.facts import Facts, KubernetesFacts, MemberFacts
 from controller.reconcile import reconcile
-from controller.record import DONE, HOLDING, Record, RequestKind, RequestProgress
+from controller.record import DONE, IN_PROGRESS, Record, RequestKind, RequestProgress
 from member.messages import Join, SetAside, Start
 from service import versions
 
 
 def decide(record: Record, facts: Facts, token: str) -> Decision:
     """Return what to do now. `token` must be random, because it identifies the cluster of a new epoch."""
-    decision = _hold_back_older_etcd(_decide(record, facts, token), facts)
+    decision = _block_older_etcd(_decide(record, facts, token), facts)
     decision = _add_update(_allow_stops(_report_expiry(decision, facts), facts), facts)
     if facts.kubernetes.is_scaled_to_zero:
         return replace(decision, message=_scaled_to_zero_message(record, facts), is_urgent=True)
@@ -38,7 +38,7 @@ def _scaled_to_zero_message(record: Record, facts: Facts) -> str:
     return f"etcd is scaled to 0. To start it, run `kubectl scale statefulset etcd --replicas={replicas}`"
 
 
-def _hold_back_older_etcd(decision: Decision, facts: Facts) -> Decision:
+def _block_older_etcd(decision: Decision, facts: Facts) -> Decision:
     """Withhold the start orders of members whose etcd version is too old to read the data, since etcd would fail."""
     min_version, starting_orders = decision.record.min_etcd_version, (Start, Join)
     too_old = {
@@ -103,7 +103,7 @@ def _decide(record: Record, facts: Facts, token: str) -> Decision:
     if request is not None and record.progress.request_id != request.id:
         claim = facts.kubernetes.claims.get(request.member)
         record = replace(
-            record, progress=RequestProgress(request.id, HOLDING, record.epoch, claim.uid if claim else "")
+            record, progress=RequestProgress(request.id, IN_PROGRESS, record.epoch, claim.uid if claim else "")
         )
     if request is not None and request.kind is RequestKind.REPLACE:
         return _replace_member(record, facts, request.member)

@@ -34,7 +34,7 @@ class ManualRequest:
     back: bool = False
 
 
-HOLDING = "holding"
+IN_PROGRESS = "holding"  # the value is stored in the record, and has nothing to do with a hold
 DONE = "done"
 
 
@@ -43,7 +43,7 @@ class RequestProgress:
     """The progress of the last manual request."""
 
     request_id: str = ""
-    state: str = DONE  # or HOLDING
+    state: str = DONE  # or IN_PROGRESS
     requested_in_epoch: int = 0  # the epoch when the request was made; any later epoch fulfills the request
     claim_uid: str = ""  # the UID of the volume claim to delete, for REPLACE
 

@@ -58,7 +58,7 @@ def call(kube: Kube, namespace: str, method: str, path: str, body: bytes | None 
     return call_workload(kube, namespace, "counter", LOOPBACK_PORT, method, path, body, timeout=_CALL_TIMEOUT)
 
 
-def may_hold_newest_count(kube: Kube, namespace: str) -> bool:
+def may_have_only_copy(kube: Kube, namespace: str) -> bool:
     """Return whether the newest count may be lost if the replicas are deleted.
 
     That is the case if no replica can reach etcd, and at least one replica remembers a count.

@@ -112,7 +112,7 @@ def down(arguments: argparse.Namespace) -> None:
     preflight.check_nodes_answer(target.config, target.kube)
     has_backup = target.config["snapshotVolume"] != "none"
     is_saved = has_backup and backup.take_last_snapshot(target.kube, target.namespace)
-    if not is_saved and replicas.may_hold_newest_count(target.kube, target.namespace):
+    if not is_saved and replicas.may_have_only_copy(target.kube, target.namespace):
         confirm(
             "etcd does not answer. This deletes the replicas, which remember the count. If etcd's data turn out to be "
             "lost, the newest increments are lost, too. Repair etcd first: `make status` says what is wrong.",

@@ -101,7 +101,7 @@ def make(new_stack, tmp_path, monkeypatch, capsys):
     settings = {**new_stack.target().config.overrides, "etcdTls": "false"}
     monkeypatch.setattr(stack_config, "PROJECT_FOLDER", tmp_path)
     waits = [(rollout, "wait"), (cluster_record, "wait_until_healthy"), (commands, "print_welcome")]
-    calls = [(backup, "take_last_snapshot"), (replicas, "count"), (replicas, "may_hold_newest_count")]
+    calls = [(backup, "take_last_snapshot"), (replicas, "count"), (replicas, "may_have_only_copy")]
     for module, name in [*waits, *calls, (replicas, "wait_until_counting"), (holds, "print_advice")]:
         monkeypatch.setattr(module, name, lambda *_: None)
 

@@ -63,7 +63,7 @@ def address(pods, port):
     return f"{pods[workload]['status']['podIP']}:{number}"
 
 
-HOLD_CONNECTIONS = """
+OPEN_CONNECTIONS = """
 import resource, socket, sys
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 idle = [socket.create_connection(target.split(":"), 60) for target in sys.argv[1:] for _ in range(1100)]
@@ -77,7 +77,7 @@ def test_idle_connections_do_not_block_probes(system):
     ports = ["counter 8082", "etcd-controller 8082", "etcd-backup 8082", "etcd 2381"]
     [nfs_node] = [node for node in system.layout.nodes if node.name == pods["nfs"]["spec"]["nodeName"]]
     in_node = nsenter_command(nfs_node)  # the NFS server admits no other node
-    command = [*in_node, "python3", "-c", HOLD_CONNECTIONS, *(address(pods, port) for port in [*ports, "nfs 2049"])]
+    command = [*in_node, "python3", "-c", OPEN_CONNECTIONS, *(address(pods, port) for port in [*ports, "nfs 2049"])]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         assert holder.stdout.readline() == b"connected\n"
         for port in ports:

@@ -93,7 +93,7 @@ SOURCE_EDITS = {
     "an epoch's number is higher than the bucket's": (bootstrap, "facts.bucket.last_epoch, ", ""),
     "members wait if the count has gone on without them": (
         bootstrap,
-        "if situation.is_held_by_other_history:",
+        "if situation.awaits_merge:",
         "if False:",
     ),
     "another history may have the same epoch": (

@@ -4,7 +4,7 @@ from dataclasses import replace
 import pytest
 
 from controller.record import (
-    HOLDING,
+    IN_PROGRESS,
     Divergence,
     ManualRequest,
     Record,
@@ -22,7 +22,7 @@ RECORD = Record(
     "pod-1",
     3,
     ManualRequest("a", RequestKind.SNAPSHOT, "snapshot-1", back=True),
-    RequestProgress("a", HOLDING, 3),
+    RequestProgress("a", IN_PROGRESS, 3),
     (3, 6),
     {0: "claim-0", 2: "claim-2"},
     Divergence(4, frozenset({0, 2})),

@@ -120,7 +120,7 @@ class InMemoryEtcd:
 
     def apply(self, request: TxnRequest) -> TxnResponse:
         self._validate(request)
-        succeeded = self._conditions_hold(request)
+        succeeded = self._are_conditions_met(request)
         operations = request.success if succeeded else request.failure
         if any(not operation.HasField("request_range") for operation in operations):
             self._begin_revision()
@@ -197,11 +197,11 @@ class InMemoryEtcd:
         puts = [operation.request_put for operation in request.success if operation.HasField("request_put")]
         if len({put.key for put in puts}) < len(puts):
             raise EtcdRefusedError("duplicate key given in txn request")
-        if any(put.lease and put.lease not in self.leases for put in puts) and self._conditions_hold(request):
+        if any(put.lease and put.lease not in self.leases for put in puts) and self._are_conditions_met(request):
             raise EtcdRefusedError("requested lease not found")
 
-    def _conditions_hold(self, request: TxnRequest) -> bool:
-        return all(_condition_holds(compare, self.pairs) for compare in request.compare)
+    def _are_conditions_met(self, request: TxnRequest) -> bool:
+        return all(_is_condition_met(compare, self.pairs) for compare in request.compare)
 
     def _begin_revision(self) -> None:
         """Begin the next revision. Its pairs can be changed until another one begins."""
@@ -236,7 +236,7 @@ def _is_in_range(key_range: Any, key: bytes) -> bool:
     return bool(key_range.key <= key < key_range.range_end) if key_range.range_end else bool(key == key_range.key)
 
 
-def _condition_holds(compare: Compare, pairs: dict[bytes, KeyValue]) -> bool:
+def _is_condition_met(compare: Compare, pairs: dict[bytes, KeyValue]) -> bool:
     if compare.range_end:
         assert (compare.target, compare.result) == (Compare.MOD, Compare.LESS)
         matching = [pair for key, pair in pairs.items() if _is_in_range(compare, key)]

@@ -3,7 +3,7 @@ from contextlib import ExitStack
 import pytest
 
 from cli.deployed import replicas
-from cli.deployed.replicas import may_hold_newest_count, wait_until_counting
+from cli.deployed.replicas import may_have_only_copy, wait_until_counting
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
 from tests.cli.deployed.fake_deployment import NAMESPACE, FakeDeployment
 
@@ -22,7 +22,7 @@ KNOWS_NOTHING = {"count": None, "remembers_count": False}
         ([None], True),
     ],
 )
-def test_count_held_only_by_replicas_is_at_risk(statuses, expected):
+def test_count_known_only_to_replicas_is_at_risk(statuses, expected):
     kube = FakeDeployment()
     with ExitStack() as servers:
         for number, status in enumerate(statuses):
@@ -30,14 +30,14 @@ def test_count_held_only_by_replicas_is_at_risk(statuses, expected):
             replica = servers.enter_context(FakeHttpServer({"GET /status": answer}))
             kube.add_pod("counter", replica.port, number=number)
 
-        assert may_hold_newest_count(kube, NAMESPACE) is expected
+        assert may_have_only_copy(kube, NAMESPACE) is expected
 
 
 def test_replica_that_does_not_run_remembers_nothing():
     kube = FakeDeployment()
     kube.add_pod("counter", local_port=0, state="waiting")
 
-    assert not may_hold_newest_count(kube, NAMESPACE)
+    assert not may_have_only_copy(kube, NAMESPACE)
 
 
 def test_terminated_pod_is_not_awaited():

@@ -111,7 +111,7 @@ class Pod:
         return self.volume / "data"
 
     @property
-    def is_held_back(self):
+    def is_backing_off(self):
         """Return whether the pod is in a crash loop, so that Kubernetes delays its restart."""
         return self.process is None and self.crashes >= _FAILED_STARTS_LIMIT
 
@@ -160,7 +160,7 @@ class FakeKubernetes:
                 claims={
                     member: Claim(one.uid, is_terminating=one.is_terminating) for member, one in self.volumes.items()
                 },
-                crashing=frozenset(member for member, pod in self.pods.items() if pod.is_held_back),
+                crashing=frozenset(member for member, pod in self.pods.items() if pod.is_backing_off),
             )
 
     def act(self, action):
@@ -203,7 +203,7 @@ class FakeKubernetes:
         if pod.process is not None and pod.process.poll() is not None:
             pod.process, pod.ended_at, pod.crashes = None, time.monotonic(), pod.crashes + 1
         # A real kubelet backs off from the second consecutive crash. This fake backs off from the fourth.
-        delay = _CRASH_BACKOFF if pod.is_held_back else _RESTART_DELAY
+        delay = _CRASH_BACKOFF if pod.is_backing_off else _RESTART_DELAY
         if pod.process is None and time.monotonic() - pod.ended_at > delay:
             pod.process = _start(pod, self.folder / f"etcd-{member}.log", self.extra_environment)
 

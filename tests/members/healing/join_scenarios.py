@@ -31,7 +31,7 @@ _INDEXED_BESIDE_LOOP = "restored mvcc store"
 _ENTRIES_PER_SECOND = 383
 
 # Seconds for which a leader keeps its whole log after it has sent a copy (`releaseDelayAfterSnapshot` in etcd).
-_LOG_HOLD_SECONDS = 30
+_LOG_RETENTION_SECONDS = 30
 
 
 def joins(deployment, _rng):
@@ -80,7 +80,7 @@ def join_under_load(deployment, _rng):
         lose_volumes(deployment, 2)
         _read_until(log, "restarting etcd to index them")
         kubernetes.lose_node(2, keeps_volume=True)
-        time.sleep(_LOG_HOLD_SECONDS)
+        time.sleep(_LOG_RETENTION_SECONDS)
         _write_entries(_ENTRIES_PER_SECOND * sizing.member_start_seconds(sizes))
         kubernetes.return_node(2)
         wait_until_healthy(deployment)
