@@ -23,6 +23,11 @@ def blocks(page: Path, heading: str) -> list[str]:
     return re.findall(r"^```\w+\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)
 
 
+def console_blocks(page: Path) -> list[str]:
+    """Return all of a page's blocks with shell commands, also those in lists."""
+    return re.findall(r"(?ms)^ *```console\n(.*?)^ *```$", page.read_text())
+
+
 def recipe(heading: str) -> str:
     """Return the code of a recipe in docs/numbers.md, together with the code that it builds on."""
     [code, *_] = blocks(ROOT / "docs/numbers.md", heading)

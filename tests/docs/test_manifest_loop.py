@@ -11,7 +11,7 @@ from ops import render, stack_config
 from ops.engine.listing import list_resources
 from tests.docs.pages import ROOT, blocks
 
-pytestmark = pytest.mark.skipif(shutil.which("envsubst") is None, reason="install `envsubst` (gettext)")
+pytestmark = pytest.mark.skipif(not all(map(shutil.which, ["envsubst", "zsh"])), reason="install gettext and zsh")
 
 KUBECTL = """
 case "$*" in
@@ -27,7 +27,7 @@ def listing():
     return list_resources(stack_config.load("dev", {}))
 
 
-@pytest.fixture(params=["sh", "bash"])
+@pytest.fixture(params=["sh", "bash", "zsh"])
 def run_loop(request, tmp_path, install):
     """Return a function that sets every variable, runs the shell code in `before`, and then runs the page's loop.
 

@@ -20,6 +20,7 @@ _PACKAGES = {
     "ip": "iproute2",
     "iptables": "iptables",
     "uuidgen": "uuid-runtime",
+    "zsh": "zsh",
     "/usr/sbin/lighttpd": "lighttpd",
     "/usr/lib/lighttpd/mod_openssl.so": "lighttpd-mod-openssl",
 }
