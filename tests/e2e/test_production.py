@@ -106,7 +106,7 @@ def garage(system, tmp_path):
 
 @pytest.fixture
 def production(system, stranger, garage, tmp_path):
-    """Deploy the stack, which must give no warning. Afterwards, `make destroy` must keep the bucket."""
+    """Deploy the stack, which must warn only of its hold. Afterwards, `make destroy` must keep the bucket."""
     production = Production(copy_of_checkout(tmp_path), system)
     production.write_kubeconfig()
     heading = "3. Create a token for each client"
@@ -129,7 +129,7 @@ def production(system, stranger, garage, tmp_path):
     stack["config"] |= {f"ha-counter:{key}": value for key, value in own_values.items()}
     (production.checkout / "Pulumi.prod.yaml").write_text(json.dumps(stack))
     try:
-        assert "warning" not in production.make("up").lower()
+        assert re.findall(r"(?i)warning.{0,21}", production.make("up")) == ["warning: Counting is on hold"]
         yield production
     finally:
         prompt = production.make("destroy", "YES=1")
@@ -138,10 +138,11 @@ def production(system, stranger, garage, tmp_path):
 
 
 def test_production_steps_work_as_printed(production, garage, stranger):
-    print(status := production.run_at_terminal(command_in("5. Deploy")))
-    assert (status.startswith("All is well\n"), "\nBucket " in status) == (True, True)
-    production.run_at_terminal(command_in("7. Keep the state, and rehearse the recovery"))
-    production.run_at_terminal(command_in("8. Continue your old counts"))
+    print(status := production.run_at_terminal(f"! {command_in('5. Deploy')}"))
+    assert (status.startswith("Counting is on hold since"), "\nBucket " in status) == (True, True)
+    commands = script(*blocks(PAGE, "7. Continue your old counts"))
+    assert "\nAll is well\n" in production.run_at_terminal(f"set -e; {commands}")
+    production.run_at_terminal(command_in("8. Keep the state, and rehearse the recovery"))
     assert production.totals() == {"orders": 41999, "recovery-check": 7}
     [checks] = blocks(PAGE, "9. Let clients in")
     assert production.curl_from(stranger, script(checks, URL=URL)).split() == re.findall(r"(?m)^\d+$", checks)
@@ -160,6 +161,7 @@ def test_runbook_raises_counters_after_lost_increments(production, garage, syste
     uploaded = {"orders": 5, "invoices-2025": 120}
     stored = {"orders": 8, "invoices-2025": 120, "invoices-2026": 449}
 
+    production.ha_counter("resume", "--yes")
     for name, total in uploaded.items():
         assert production.increment(f"{name}?by={total}") == total
     wait_for_upload(lambda: json.loads(production.ha_counter("snapshots", "--output=json"))["offsite"])
