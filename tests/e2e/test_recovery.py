@@ -280,6 +280,19 @@ def test_new_deployment_gets_count_of_old_one(operator):
 
 
 @pytest.mark.long
+def test_old_deployment_gets_count_of_new_one(operator):
+    """As in a fail back, the merge's only `resume` takes the bucket back from a deployment that has just counted."""
+    operator.make_up(OLD)
+    count_before_failover()
+    operator.make_up(NEW)
+    count_in_both_clusters(operator)
+
+    operator.merge(keep=OLD, drop=NEW)
+
+    assert_merged(OLD)
+
+
+@pytest.mark.long
 def test_history_of_lost_deployment_is_merged(operator):
     operator.make_up(OLD)
     count_before_failover()
