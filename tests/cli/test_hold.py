@@ -176,8 +176,7 @@ def test_restore_ends_with_advice_only_on_hold(run, replica, capsys):
 
 @pytest.mark.usefixtures("backup")
 def test_rehearsal_is_not_advised_to_resume(run, kube, replica, capsys):
-    template = {"spec": {"containers": [{"env": [{"name": "OFFSITE_READ_ONLY", "value": "true"}]}]}}
-    kube.put({**named("Deployment", NAMESPACE, "counter-deployment"), "spec": {"template": template}})
+    kube.add_workload("counter-deployment", OFFSITE_READ_ONLY="true")
     replica.put_on_hold("loss")
 
     assert run("restore", "latest", "--yes") == 0
@@ -201,8 +200,7 @@ def bucket(kube, backup, monkeypatch):
     """Return the status of a bucket that this deployment has continued from. Tests may change it."""
     for name in ("_TIMEOUT", "_PROBLEM_TIMEOUT", "_FIRST_CHECK_TIMEOUT", "_POLL_INTERVAL"):
         monkeypatch.setattr(f"cli.takeover.{name}", 0)
-    template = {"spec": {"containers": [{"env": [{"name": "OFFSITE_URL", "value": "s3://numbers"}]}]}}
-    kube.put({**named("Deployment", NAMESPACE, "etcd-backup"), "spec": {"template": template}})
+    kube.add_workload("etcd-backup", OFFSITE_URL="s3://numbers")
     status = {"url": "s3://numbers", "age": None, "problem": None, "read_only": False, "is_readable": True}
     status |= {"has_other_history": False, "is_writer": False, "takeover": None}
     backup.overview = Mock(return_value=backup.overview("") | {"offsite": status})
@@ -251,6 +249,22 @@ def test_resume_without_takeover_does_not_wait(run, replica, bucket, capsys, rea
 
     assert (run("resume", "--yes"), replica.reasons) == (0, [])
     assert "over" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("workload", "variables"),
+    [
+        ("counter-deployment", {"HOLD_AFTER_LOSS": "false"}),
+        ("etcd-backup", {"OFFSITE_URL": "s3://numbers", "OFFSITE_READ_ONLY": "true"}),
+    ],
+)
+@pytest.mark.usefixtures("bucket")
+def test_never_and_rehearsal_need_no_backup_service(run, kube, replica, backup, workload, variables):
+    kube.add_workload(workload, **variables)
+    backup.overview.side_effect = OSError
+    replica.put_on_hold("loss")
+
+    assert (run("resume", "--yes"), replica.reasons) == (0, [])
 
 
 def test_takeover_waits_on_hold(run, replica, bucket, monkeypatch, capsys):

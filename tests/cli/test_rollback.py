@@ -7,9 +7,7 @@ import pytest
 from cli.deployed import replicas
 from cli.deployed.cluster_record import CanceledError
 from ha_counter.errors import CommandError
-from ha_counter.kube.objects import named
 from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
-from tests.cli.deployed.fake_deployment import NAMESPACE
 from tests.cli.deployed.in_memory_replica import in_memory_replica
 from tests.terminal import answer_questions
 
@@ -129,8 +127,7 @@ def test_failed_resume_says_how_to_resume(run, monkeypatch, capsys):
 
 @pytest.mark.usefixtures("counts_until_hold")
 def test_rollback_with_hold_never_counts_afterwards(run, kube, monkeypatch):
-    template = {"spec": {"containers": [{"env": [{"name": "HOLD_AFTER_LOSS", "value": "false"}]}]}}
-    kube.put({**named("Deployment", NAMESPACE, "counter-deployment"), "spec": {"template": template}})
+    kube.add_workload("counter-deployment", HOLD_AFTER_LOSS="false")
 
     with in_memory_replica(kube, monkeypatch, holds_after_loss=False) as replica:
         assert (run(*ROLLBACK), kube.totals["invoices"], replica.reasons) == (0, 139, [])

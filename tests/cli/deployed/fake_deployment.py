@@ -10,7 +10,7 @@ from waitress import create_server
 from backup.api import create_app
 from controller.record import DONE, Record, RequestProgress, encode_record, parse_record
 from ha_counter.errors import CommandError
-from ha_counter.kube.objects import members_config, namespace_object, stateful_set
+from ha_counter.kube.objects import members_config, named, namespace_object, stateful_set
 from ha_counter.resources.shared import labels
 from tests.tools.in_memory_kube import InMemoryKube
 
@@ -76,6 +76,11 @@ class FakeDeployment(InMemoryKube):
         pairs = [{"key": _encode(f"n/{name}"), "value": _encode(str(total))} for name, total in page]
         answer = {"header": {"revision": 9}, "kvs": pairs, "count": len(listed), "more": page != listed}
         return json.dumps({field: value for field, value in answer.items() if value})  # etcdctl omits empty fields
+
+    def add_workload(self, name, **variables):
+        """Add a Deployment whose pod template has these environment variables."""
+        container = {"env": [{"name": variable, "value": value} for variable, value in variables.items()]}
+        self.put({**named("Deployment", NAMESPACE, name), "spec": {"template": {"spec": {"containers": [container]}}}})
 
     def add_pod(self, workload, local_port, *, number=1, state="running", env=None):
         """Add a pod whose container has this state. The command's connections to the pod go to `local_port`."""
