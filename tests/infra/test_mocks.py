@@ -5,6 +5,8 @@ import sys
 import threading
 from socketserver import TCPServer
 
+import pytest
+
 from tools.commands import run
 
 UNIT_TESTS = """
@@ -39,6 +41,7 @@ for mocks, args in [
 """
 
 
+@pytest.mark.slow
 def test_unit_tests_pass_without_querying_the_cluster():
     clients = []
     with TCPServer(("127.0.0.1", 0), lambda _socket, address, _server: clients.append(address)) as api_server:
