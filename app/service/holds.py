@@ -12,7 +12,7 @@ decision was made at the Unix time T, or T is 0. Each mark is another reason for
 | `empty`    | etcd began without data, and no count epoch is accepted yet                           |
 | `bucket`   | the backup service has found another history in the bucket                            |
 | `takeover` | `resume` is taking the bucket over, and waits for any other deployment to stop        |
-| `overlap`  | `resume` has told the operator that another deployment has counted, or may have       |
+| `overlap`  | `resume` has reported that another deployment has counted, or may have                |
 | `restore`  | `restore --count back` has stopped counting, to show the totals that it gives up      |
 | `manual`   | an operator has run `hold`                                                            |
 """
