@@ -186,7 +186,7 @@ def _reject_expanded_output(rows: Sequence[_Row]) -> None:
     """
     table = [row for row in rows if not _RULER_OR_ROW_COUNT.fullmatch(row.text)]
     match [row.cells for row in table]:
-        case [_, _] if table[1].line_number > table[0].line_number + 1:
+        case [_, _] if table[1].line_number > table[0].line_number + 1:  # a ruler is between them
             is_expanded = False
         case [[_, name], [column, _]] if _HEADER_WORD.match(column) and not _HEADER_WORD.match(name):
             # `number_seq` may be a counter as well as a column, so look for a header such as `last_value`, too.

@@ -43,7 +43,7 @@ def resume(deployment: Deployment, yes: bool) -> None:
     if takeover.is_needed(deployment, decision, bucket):
         lines = [takeover.describe_other_deployment(deployment, decision), *lines, takeover.NOTICE]
     _confirm("\n".join(filter(None, lines)), decision.hold, yes)
-    # The prompt may have waited for long.
+    # Check the bucket again, because it may have changed while the prompt waited.
     if takeover.is_needed(deployment, decision, other_history.check_resume(deployment, decision.hold)):
         decision = takeover.take_over(deployment, decision)
     holds.end(deployment, decision)

@@ -93,8 +93,8 @@ def restore(deployment: Deployment, choice: Choice, yes: bool) -> None:
             f"interrupted, but the restore continues; to wait for it, run `{deployment.command('restore')}`"
         ) from None
     except CommandError as error:
-        if rollback and (hold := rollback.describe_hold()):
-            raise CommandError(f"{error}\n{hold}") from error
+        if rollback and (advice := rollback.describe_hold()):
+            raise CommandError(f"{error}\n{advice}") from error
         raise
     if rollback:
         rollback.finish()

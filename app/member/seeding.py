@@ -81,8 +81,8 @@ def begin_epoch(member: MemberSettings, data_dir: DataDir, order: Begin) -> None
             # Replay the journal as it arrives, because the volume may have no space for it beside the databases.
             # Its lines have absolute values, so replaying some of them twice does no harm.
             url = f"{member.backup_url}/journals/{order.source}"
-            last_line = _retry(lambda: etcd.replay_journal(web.read_lines(url, _DOWNLOAD_TIMEOUT, member.identity)))
-            last_counted = max(last_counted, last_line)
+            journal_end = _retry(lambda: etcd.replay_journal(web.read_lines(url, _DOWNLOAD_TIMEOUT, member.identity)))
+            last_counted = max(last_counted, journal_end)
             steps.log("replaying the journal")
         write_epoch(etcd, order, last_counted)
         steps.log("writing the epoch")

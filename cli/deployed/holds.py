@@ -27,7 +27,7 @@ _OLD_REPLICAS = (
 class Decision:
     """The last hold or resume, as the command has read it. A request that names it fails if there is a later one.
 
-    `revision` is None if the replica runs 3.0.0, which can only begin an operator's hold for this command.
+    `revision` is None if the replica runs 3.0.0. Only `begin_manual` works then.
     """
 
     hold: Hold | None

@@ -43,31 +43,32 @@ class Takeover:
         `counted_until` is the Unix time of the last upload with increments from elsewhere, or None if this deployment's
         data lack none. `is_complete` says whether the other deployment has had time to stop.
         """
-        # Read this flag first, because `check` sets it last.
+        # Read `_is_complete` first, because `check` sets it last.
         return {"is_complete": self._is_complete, "counted_until": self._counted_until, "count_epoch": self.count_epoch}
 
     def check(self, current: CountAtRevision, newest: StoredObject | None) -> None:
         """Read the journal pieces that are new since the last call. `newest` is the bucket's newest known object."""
         listed_at, pieces = time.monotonic(), list(self._bucket.pieces(after=self._position))
-        has_new_increments = self._read([piece for piece in pieces if piece.version.epoch < current.epoch])
+        earlier_pieces = [piece for piece in pieces if piece.version.epoch < current.epoch]
+        has_new_increments = self._find_last_increment(earlier_pieces)
         is_taken = any(stored and stored.cluster == current.cluster for stored in (newest, *pieces))
-        # Start over after each increment. The other deployment checks later while it is uploading a large snapshot.
+        # Start over after each increment, because a large upload delays the other deployment's check.
         if is_taken and (has_new_increments or self._waiting_since == math.inf):
             self._waiting_since = time.monotonic()
         self._is_complete = listed_at - self._waiting_since >= self._stop_time
 
-    def _read(self, pieces: list[StoredPiece]) -> bool:
+    def _find_last_increment(self, pieces: list[StoredPiece]) -> bool:
         """Find the last increment in pieces of earlier epochs. Return whether it came after this deployment's data."""
-        is_news = False
+        is_after_data = False
         for piece in reversed(pieces):
             if change := self._last_change_in(piece):
                 # A raise may have covered the total already, but then the time of the upload shows the increment.
-                if is_news := piece.uploaded_at > self.count_epoch or self._is_behind(*change):
+                if is_after_data := piece.uploaded_at > self.count_epoch or self._is_behind(*change):
                     self._counted_until = piece.uploaded_at
                 break
         if pieces:
             self._position = pieces[-1].version
-        return is_news
+        return is_after_data
 
     def _last_change_in(self, piece: StoredPiece) -> tuple[bytes, int] | None:
         """Return the etcd key and the value of the last total that a piece changes, or None if it changes none."""
