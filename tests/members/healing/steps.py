@@ -39,7 +39,7 @@ ENDPOINTS = [Endpoint(f"etcd{member}", 2379) for member in range(5)]
 # The deployment's members, as an `Operator` needs them.
 CLUSTER = SimpleNamespace(
     endpoints=ENDPOINTS[:3],
-    etcdctl=lambda *words: run(["etcdctl", f"--endpoints={member_process(0).host}:2379", *words]),
+    etcdctl=lambda *words: run(["etcdctl", f"--endpoints={_ready_member().host}:2379", *words]),
 )
 
 # Client timeout, in seconds. It is long, so that increments fail only because of the members, and not because the
@@ -289,6 +289,15 @@ def assert_equal_data(members: int = 3) -> None:
 def member_process(number: int) -> MemberProcess:
     """Return an object that can call a member of the deployment, but not start or stop it."""
     return MemberProcess(f"etcd{number}", Path(), CLIENT_PORT, PEER_PORT, host=f"10.99.0.{10 + number}")
+
+
+def _ready_member() -> MemberProcess:
+    """Return a member that serves reads, like the ready pod that the command chooses. A learner serves none."""
+    for member in map(member_process, range(3)):
+        with suppress(EtcdError), MemberClient(member.endpoint) as client:
+            client.revision()
+            return member
+    raise AssertionError("no member is ready")
 
 
 def is_running(number: int) -> bool:
