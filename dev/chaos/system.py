@@ -196,12 +196,19 @@ class System:
 
         The effects are over when the journal is less than two seconds behind, and the receipts of killed replicas have
         expired. If etcd lost all its data any earlier, the last values would count as missing.
+
+        Evicted pods must be gone, too. A kubelet that was cut off may renew its lease long before it watches its pods
+        again, and that delay would count towards the next fault.
         """
+
+        def are_deleted_pods_gone() -> bool:
+            return not self.kubectl("get", "pods", "--output=jsonpath={.items[*].metadata.deletionTimestamp}")
 
         def is_journal_current() -> bool:
             backup = self.get_json("/status")["backup"]
             return None not in (backup["snapshot_age"], backup["log_lag"]) and bool(backup["log_lag"] < 2)
 
+        wait_for("deleted pods to be gone", are_deleted_pods_gone, self.timeout)
         wait_for("a complete journal", is_journal_current, self.timeout)
         self.wait_for_receipts()
 
