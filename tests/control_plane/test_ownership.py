@@ -5,7 +5,7 @@ import re
 import pytest
 
 from tests.control_plane.control_plane import CONTEXT
-from tests.docs.pages import CHANGELOG, RUNBOOK, script, steps
+from tests.docs.pages import CHANGELOG, RUNBOOK, console_blocks, script, steps
 
 OWNER = "ha-counter/owner"
 
@@ -105,8 +105,8 @@ def test_removed_pod_security_label_stays_removed(make, new_stack):
     for _ in range(2):
         assert make("up", "b") == ""
         assert namespace_labels(new_stack, new_stack.namespace)[ENFORCE] == "restricted"
-    [removal] = re.findall(r"(?ms)^\$ kubectl (label namespace .*?[^\\])$", CHANGELOG.read_text())
-    new_stack.kubectl(*removal.replace("NAME", new_stack.namespace).replace("\\", "").split())
+    [removal] = [block for block in console_blocks(CHANGELOG) if f"{ENFORCE}-" in block]
+    new_stack.shell(script(removal, NAME=new_stack.namespace))
 
     assert make("up", "b") == ""
     assert namespace_labels(new_stack, new_stack.namespace) == {}
