@@ -127,7 +127,7 @@ def counting(system, title, *, may_fail=False):
     assert may_fail or not failures, failures
 
 
-PREVIOUS_RELEASE = "ad2c0482"  # 3.0.0
+PREVIOUS_RELEASE = "e6a8f999"  # 3.1.0
 
 
 CONNECT = """
