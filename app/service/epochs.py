@@ -55,7 +55,7 @@ class View:
         at: The revision up to which everything is known.
         since: All results that were written after this revision are known.
         living: The receipts that existed at revision `at`.
-        own: The receipts that the replica itself had, or has requested.
+        own: The newest receipts that the replica itself had, or has requested.
     """
 
     epoch: int = 0

@@ -108,9 +108,10 @@ class EpochJoiner:
 
     def _create_receipt(self) -> OwnReceipt:
         state, key = self.epoch_state, receipt_key(self._owner, uuid.uuid4().hex)
-        # Get the lease first. A full etcd may refuse leases for hours, and those attempts must not grow `own_receipts`.
+        # Get the lease first. A full etcd may refuse leases for hours, and those attempts must not displace the
+        # receipts that this replica has really had.
         lease = self._etcd.grant_lease(LEASE_TTL)
-        state.own_receipts.add(key)
+        state.own_receipts.append(key)
         # No need to compare the `epoch` key, because a cluster never returns to recovery once its count is complete.
         response = state.cluster.transact(TxnRequest(success=[put(key.encode(), b"", lease), get(keys.RESUMED)]))
         acceptance = acceptance_in(response.responses[1].response_range.kvs, state.epoch).value

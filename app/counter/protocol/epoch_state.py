@@ -9,7 +9,7 @@ it returns the value to a client.
 """
 
 import threading
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -27,6 +27,11 @@ from service.holds import Acceptance, parse_acceptance
 # The maximum number of results in memory, which take 10 MB. If etcd loses all its data, only the results that the
 # restored data lack are needed. Usually, those cover less than a second.
 MAX_RESULTS = 50_000
+
+# The number of its own receipts that a replica remembers. Each hold and resume adds one, and a recovery writes them all
+# as one etcd value. It needs only those that existed at the newest revision that anybody knows. If such a receipt is
+# forgotten, its replica counts as missing, which puts counting on hold.
+MAX_OWN_RECEIPTS = 100
 
 
 class Total(NamedTuple):
@@ -67,7 +72,7 @@ class EpochState:
         receipts: The current receipts of all replicas, by etcd key.
         invalid_totals: The counters whose totals were overwritten with invalid values. They can't be incremented.
         lowered_totals: The counters for which etcd may have a smaller total than `totals` has.
-        own_receipts: The keys of the receipts that this replica has had, or has requested.
+        own_receipts: The keys of the newest receipts that this replica has had, or has requested.
         acceptance: The newest value of the etcd key `resumed`, or None if this replica has never had a receipt.
         is_closed: Whether the epoch is over.
     """
@@ -81,7 +86,7 @@ class EpochState:
     receipts: dict[str, Receipt] = field(default_factory=dict)
     invalid_totals: set[str] = field(default_factory=set)
     lowered_totals: set[str] = field(default_factory=set)
-    own_receipts: set[str] = field(default_factory=set)
+    own_receipts: deque[str] = field(default_factory=lambda: deque(maxlen=MAX_OWN_RECEIPTS))
     acceptance: Acceptance | None = None
     is_closed: bool = False
     _lock: threading.Lock = field(default_factory=threading.Lock, repr=False)

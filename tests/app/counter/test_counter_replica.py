@@ -323,9 +323,7 @@ def test_receipts_without_lease_are_not_remembered(start, store, monkeypatch):
     receipt = replica._counting_loop.receipt
     store.expire(receipt.lease)
     wait_until(lambda: refuse_lease.call_count > 5)
-    assert replica.epoch_state.own_receipts == {receipt.key}, (
-        "a recovery writes these receipts to etcd, so the set must not grow without bound"
-    )
+    assert [*replica.epoch_state.own_receipts] == [receipt.key]
 
 
 def test_closing_replica_counts_waiting_increments_and_deletes_receipt(start, store):

@@ -1,6 +1,6 @@
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
-from functools import cache
+from functools import lru_cache
 
 import falcon
 
@@ -27,7 +27,10 @@ class Healthz(TwoStepResource):
         self._is_stopping = is_stopping
         self._advice_on_hold = advice_on_hold
         # Cache the body, because the member count seldom changes, and encoding takes a tenth of the response time.
-        self._body_for = cache(lambda members, **more: json_body(f"etcd members = {members}", **node_and_pod, **more))
+        # The cache is bounded, because each hold has another advice.
+        self._body_for = lru_cache(maxsize=1)(
+            lambda members, **more: json_body(f"etcd members = {members}", **node_and_pod, **more)
+        )
 
     def begin(self, _environ: Environ) -> Work:
         return self._count_members()

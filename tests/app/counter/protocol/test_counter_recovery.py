@@ -5,15 +5,16 @@ from contextlib import suppress
 
 from aetcd.rpc import KeyValue
 
-from counter.protocol import recovery
+from counter.protocol import holding, recovery
 from counter.protocol.cluster import Cluster
-from counter.protocol.epoch_joiner import LEASE_TTL
-from counter.protocol.epoch_state import EpochState, Total
-from counter.protocol.recovery import Recovery
+from counter.protocol.epoch_joiner import LEASE_TTL, EpochJoiner
+from counter.protocol.epoch_state import MAX_OWN_RECEIPTS, EpochState, Total
+from counter.protocol.recovery import Recovery, encode_view, has_all_values, parse_view
 from etcd import keys
 from etcd.errors import EtcdUnavailableError
 from service.epochs import Epoch, View, parse_epoch
 from tests.app.counter.in_memory_etcd import InMemoryEtcd
+from tests.waiting import wait_until
 
 
 class LateEtcd(InMemoryEtcd):
@@ -52,6 +53,23 @@ def test_recovery_waits_for_a_hanging_replica(store, clock, monkeypatch):
         clock.advance(1)
     assert parse_epoch(store.values[keys.EPOCH]) == Epoch(2, 1)
     assert store.values[b"n/"] == b"42"
+
+
+def test_view_stays_small_after_many_resumes(store):
+    store.put(keys.EPOCH, Epoch(1, 1).encode())
+    joiner = EpochJoiner(store, "address/pod/node")
+    receipt = joiner.step([])
+    state = joiner.epoch_state
+    for _ in range(2 * MAX_OWN_RECEIPTS):
+        holding.resume(state, holding.read(state))
+        receipt = joiner.step([])
+    wait_until(lambda: state.watched_revision == receipt.revision)
+    state.close()
+
+    view = parse_view(encode_view(state))
+
+    assert (len(view.own), view.living) == (MAX_OWN_RECEIPTS, {receipt.key})
+    assert has_all_values(2, View(1, 1, at=view.since), [view])
 
 
 def test_late_merge_does_not_reuse_a_count_epoch(monkeypatch):
