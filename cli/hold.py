@@ -18,7 +18,7 @@ def hold(deployment: Deployment) -> None:
             "Upgrade the deployment, or wait until its upgrade has finished"
         )
     earlier = holds.read(deployment)
-    holds.begin_manual(deployment, earlier)
+    holds.begin(deployment, earlier, HoldReason.MANUAL)
     if earlier.hold:
         print(f"your hold is added to an earlier one. {deployment.complete_commands(earlier.hold.advice())}")
     else:
@@ -28,7 +28,6 @@ def hold(deployment: Deployment) -> None:
 def resume(deployment: Deployment, yes: bool) -> None:
     """Show the hold and the first totals, and resume counting if the user agrees. Raises CommandError."""
     decision = holds.read(deployment)
-    holds.require_current_replicas(decision)
     if decision.hold is None:
         holds.end(deployment, decision, HoldReason.MANUAL)  # so that a `hold` that has timed out can't begin later
         print("counting is not on hold")

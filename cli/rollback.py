@@ -70,7 +70,6 @@ class Rollback:
                 return f"{', '.join(ignoring)} would ignore it"
             decision = holds.read(self.deployment)
             if decision.hold is None:
-                holds.require_current_replicas(decision)
                 self._has_begun_hold = True  # set this first, because a hold may begin although its request fails
                 holds.begin(self.deployment, decision, HoldReason.RESTORE)
         except CommandError as error:

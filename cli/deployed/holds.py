@@ -17,22 +17,14 @@ from service.holds import Hold, HoldReason
 # Only the replicas of releases that know the hold have this environment variable.
 _HOLD_AFTER_LOSS = "HOLD_AFTER_LOSS"
 
-_OLD_REPLICAS = (
-    "this command needs replicas of 3.1.0 or later. Upgrade the deployment, which also works on hold, or use the "
-    "command of its release"
-)
-
 
 @dataclass(frozen=True)
 class Decision:
-    """The last hold or resume, as the command has read it. A request that names it fails if there is a later one.
-
-    `revision` is None if the replica runs 3.0.0. Only `begin_manual` works then.
-    """
+    """The last hold or resume, as the command has read it. A request that names it fails if there is a later one."""
 
     hold: Hold | None
     count_epoch: int
-    revision: int | None
+    revision: int
 
     @property
     def reasons(self) -> tuple[HoldReason, ...]:
@@ -44,37 +36,27 @@ def read(deployment: Deployment) -> Decision:
     return _parse(_call(deployment, "GET"))
 
 
-def require_current_replicas(decision: Decision) -> None:
-    """Raise CommandError if the replica is too old to refuse a late request, or to tell two reasons apart."""
-    if decision.revision is None:
-        raise CommandError(_OLD_REPLICAS)
-
-
-def begin_manual(deployment: Deployment, decision: Decision) -> None:
-    """Begin an operator's hold. Raises CommandError, also if the decision is out of date."""
-    _call(deployment, "PUT", _query(decision))
-
-
 def begin(deployment: Deployment, decision: Decision, reason: HoldReason) -> Decision:
-    """Begin a hold with this reason, and return the new decision. Raises CommandError, as `begin_manual` does."""
-    require_current_replicas(decision)
-    if body := _call(deployment, "PUT", _query(decision, reason)):
-        return _parse(body)
-    raise CommandError(_OLD_REPLICAS)  # during an upgrade, each request may reach another release
+    """Begin a hold with this reason, and return the new decision. Raises CommandError, as `end` does."""
+    return _parse(_call(deployment, "PUT", _query(decision, reason)))
 
 
 def end(deployment: Deployment, decision: Decision, reason: HoldReason | None = None) -> None:
     """End the hold with this reason, or else all holds. Raises CommandError, also if the decision is out of date."""
-    require_current_replicas(decision)
     _call(deployment, "DELETE", _query(decision, reason))
 
 
 def _parse(body: bytes) -> Decision:
-    answer, hold = json.loads(body), None
+    answer, hold = json.loads(body or "{}"), None
+    if "revision" not in answer:
+        raise CommandError(
+            "this command needs replicas of 3.1.0 or later. Upgrade the deployment, which also works on hold, or use "
+            "the command of its release"
+        )
     if fields := answer["hold"]:
-        first, *others = map(HoldReason, [fields["reason"], *fields.get("other_reasons", ())])
+        first, *others = map(HoldReason, [fields["reason"], *fields["other_reasons"]])
         hold = Hold(fields["since"], first, tuple(others))
-    return Decision(hold, answer["count_epoch"], answer.get("revision"))
+    return Decision(hold, answer["count_epoch"], answer["revision"])
 
 
 def _query(decision: Decision, reason: HoldReason | None = None) -> str:

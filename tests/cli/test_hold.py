@@ -7,7 +7,7 @@ import pytest
 from cli.deployed import replicas
 from ha_counter.errors import CommandError
 from ha_counter.kube.objects import named
-from tests.app.fake_http_server import Answer, FakeHttpServer, json_answer
+from tests.app.fake_http_server import FakeHttpServer, json_answer
 from tests.cli.deployed.fake_deployment import NAMESPACE
 from tests.cli.deployed.in_memory_replica import COUNT_EPOCH
 from tests.terminal import answer_questions
@@ -153,15 +153,16 @@ def test_late_request_is_refused(run, replica, monkeypatch, earlier, late, later
     assert (replica.send(*stuck[0]).status_code, replica.reasons) == (409, reasons)
 
 
-def test_replica_of_3_0_0_can_only_be_held(run, kube, capsys):
+@pytest.mark.parametrize("command", ["hold", "resume"])
+def test_replica_of_3_0_0_needs_an_upgrade(run, kube, capsys, command):
     on_hold = json_answer({"hold": {"since": 5, "reason": "loss"}, "count_epoch": 5})
-    with FakeHttpServer({"GET /status": on_hold, "GET /hold": on_hold, "PUT /hold?count_epoch=5": Answer()}) as old:
+    with FakeHttpServer({"GET /status": on_hold, "GET /hold": on_hold}) as old:
         kube.add_pod("counter", old.port)
 
-        assert (run("hold"), run("resume", "--yes")) == (0, 1)
+        assert run(command) == 1
 
     assert "Upgrade the deployment" in capsys.readouterr().err
-    assert [request for request in old.requests if "GET" not in request] == ["PUT /hold?count_epoch=5"]
+    assert all(request.startswith("GET") for request in old.requests)
 
 
 @pytest.mark.usefixtures("backup")

@@ -12,13 +12,12 @@ from tests.members.load import ON_HOLD, Answer, RunningReplica, increment, retry
 
 
 def hold(running: RunningReplica) -> None:
-    _call(running, "PUT", "/hold")
+    _decide(running, "PUT")
 
 
 def resume(running: RunningReplica) -> None:
     """End any hold at once, without the command's checks of the bucket."""
-    decision = _call(running, "GET", "/hold").json()
-    _call(running, "DELETE", f"/hold?count_epoch={decision['count_epoch']}&revision={decision['revision']}")
+    _decide(running, "DELETE")
 
 
 def assert_no_hold(replicas: Sequence[RunningReplica], answers: Iterable[Answer] = ()) -> None:
@@ -50,6 +49,11 @@ def raise_and_resume(
     resume(first)
     assert_no_hold(replicas)
     return {name: totals[name] for name in response["raised"]}
+
+
+def _decide(running: RunningReplica, method: str) -> None:
+    decision = _call(running, "GET", "/hold").json()
+    _call(running, method, f"/hold?count_epoch={decision['count_epoch']}&revision={decision['revision']}")
 
 
 def _read_total(running: RunningReplica, name: str) -> int:

@@ -230,7 +230,8 @@ def test_restore_names_the_counters_that_go_back(start_cluster, start_backup, mo
     kube.add_pod("etcd-backup", serve_backup(backup))
     monkeypatch.setattr("cli.deployment.Kube", lambda *_: kube)
 
-    on_hold = json_answer({"hold": {"since": 1, "reason": "manual"}, "count_epoch": 1})
+    hold = {"since": 1, "reason": "manual", "other_reasons": []}
+    on_hold = json_answer({"hold": hold, "count_epoch": 1, "revision": 5})
     with FakeHttpServer(
         {"GET /fetch": json_answer({"value": 0}), "GET /status": on_hold, "GET /hold": on_hold}
     ) as replica:

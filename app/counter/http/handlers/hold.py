@@ -45,8 +45,7 @@ class HoldSwitch:
     def on_put(self, request: falcon.Request, response: falcon.Response) -> None:
         reason = _reason_in(request) or HoldReason.MANUAL
         with self._current_state() as state:
-            # A request without any parameter can only stop counting, so it needs to name no decision.
-            stored = _named_decision(request, state) if request.params else holding.read(state)
+            stored = _named_decision(request, state)
             response.media = self._describe(state, holding.hold(state, stored, reason))
         _log.warning("an operator has put counting on hold, with the reason `%s`", reason)
 
