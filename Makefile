@@ -35,8 +35,8 @@ down destroy:
 hold: .venv/installed ## put counting on hold, so that increments get 503
 	@$(HA_COUNTER) hold
 
-resume: .venv/installed ## resume counting after a hold (YES=1 skips the confirmation prompt)
-	@$(HA_COUNTER) resume $(AGREED)
+resume: .venv/installed ## resume counting after a hold (YES=1 skips the confirmation prompt, and ends only an operator's hold, or those in REASON=loss,manual)
+	@$(HA_COUNTER) resume $(AGREED) $${REASON:+--reason="$$REASON"}
 
 snapshot: .venv/installed ## take a snapshot of the data now
 	@$(HA_COUNTER) snapshot

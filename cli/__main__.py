@@ -1,5 +1,6 @@
 """The `ha-counter` command line. The commands' implementations are imported lazily, so that `--help` is fast."""
 
+import re
 import sys
 from collections.abc import Callable
 from functools import wraps
@@ -10,6 +11,7 @@ import click
 
 from cli import run as run_defaults
 from cli.token import print_token
+from service.holds import HoldReason
 from tools.errors import exit_code
 lazy from cli.counters import delete, delete_with_prefix, print_counters
 lazy from cli.deployment import Deployment, find_deployment
@@ -42,6 +44,13 @@ def _member_number(text: str) -> int:
 
 
 _member = click.argument("member", metavar="N", type=_member_number)
+
+
+def _parse_reasons(context: click.Context, option: click.Parameter, values: tuple[str, ...]) -> set[HoldReason]:
+    """Return the reasons in all values. A value may list several, as make's `REASON=loss,manual` does."""
+    choice = click.Choice([reason.value for reason in HoldReason], case_sensitive=False)
+    words = (word for value in values for word in re.split(r"[\s,]+", value.strip()))
+    return {HoldReason(choice.convert(word, option, context)) for word in words}
 
 
 def _store_flag(context: click.Context, option: click.Parameter, value: str | None) -> None:
@@ -205,12 +214,21 @@ def hold_command(deployment: Deployment) -> None:
     hold(deployment)
 
 
-@main.command("resume", epilog="Example: ha-counter resume --namespace orders")
+@main.command("resume", epilog="Example: ha-counter resume --yes --reason loss")
 @_yes
+@click.option(
+    "--reason",
+    "reasons",
+    metavar="REASON",
+    multiple=True,
+    callback=_parse_reasons,
+    help=f"A reason for the hold that the command may end: {', '.join(HoldReason)}. Repeat the option for several. "
+    "[default: manual with --yes, otherwise any]",
+)
 @_with_deployment(changes=True)
-def resume_command(deployment: Deployment, yes: bool) -> None:
+def resume_command(deployment: Deployment, yes: bool, reasons: set[HoldReason]) -> None:
     """Resume counting after a hold. Shows its reasons and the first totals, and asks for confirmation."""
-    resume(deployment, yes)
+    resume(deployment, yes, reasons)
 
 
 @main.command("snapshot", epilog="Example: ha-counter snapshot --namespace orders")

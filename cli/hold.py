@@ -1,13 +1,17 @@
 """`hold` and `resume`: stop counting on purpose, and continue after any hold."""
 
 import sys
+from collections.abc import Set
 
 from cli import other_history, takeover
 from cli.deployed import holds, losses
 from cli.deployment import Deployment
 from ha_counter.errors import CommandError
-from service.holds import REQUESTED_REASONS, Hold, HoldReason
+from service.holds import LOSS_REASONS, REQUESTED_REASONS, Hold, HoldReason
 from tools.confirmation import prompt
+
+# The reasons that `--yes` ends without `--reason`.
+_DEFAULT_REASONS = frozenset({HoldReason.MANUAL})
 
 
 def hold(deployment: Deployment) -> None:
@@ -20,23 +24,23 @@ def hold(deployment: Deployment) -> None:
     earlier = holds.read(deployment)
     holds.begin(deployment, earlier, HoldReason.MANUAL)
     if earlier.hold:
-        print(f"your hold is added to an earlier one. {deployment.complete_commands(earlier.hold.advice())}")
+        print(f"your hold is added to an earlier one. {holds.advice(deployment, earlier.hold)}")
     else:
         print(f"counting is on hold; to continue, run `{deployment.command('resume')}`")
 
 
-def resume(deployment: Deployment, yes: bool) -> None:
-    """Show the hold and the first totals, and resume counting if the user agrees. Raises CommandError."""
+def resume(deployment: Deployment, yes: bool, named_reasons: Set[HoldReason]) -> None:
+    """Show the hold and the first totals, and resume counting if the user agrees. Raises CommandError.
+
+    `named_reasons` are those that the user may end. Without any, a prompt can end all, and `yes` an operator's hold.
+    """
     decision = holds.read(deployment)
     if decision.hold is None:
         holds.end(deployment, decision, HoldReason.MANUAL)  # so that a `hold` that has timed out can't begin later
         print("counting is not on hold")
         return
-    if yes and decision.hold.needs_person:
-        raise CommandError(
-            "--yes does not end an operator's hold together with another one, so run the command without it. "
-            + deployment.complete_commands(decision.hold.advice())
-        )
+    if yes or named_reasons:
+        _require_named(deployment, decision.hold, named_reasons or _DEFAULT_REASONS)
     bucket = other_history.check_resume(deployment, decision.hold)
     lines = [f"{decision.hold.describe()}.", losses.describe_current(deployment)]
     if takeover.is_needed(deployment, decision, bucket):
@@ -49,15 +53,31 @@ def resume(deployment: Deployment, yes: bool) -> None:
     print(f"counting has resumed, in count epoch {decision.count_epoch}")
 
 
+def _require_named(deployment: Deployment, hold: Hold, named_reasons: Set[HoldReason]) -> None:
+    """Raise CommandError if the hold has a reason that is not named."""
+    # The takeover replaces the reason that it began for, and a script that is killed meanwhile must work again.
+    if named_reasons & LOSS_REASONS:
+        named_reasons |= {HoldReason.TAKEOVER}
+    if unnamed := [reason for reason in hold.reasons if reason not in named_reasons]:
+        raise CommandError(
+            f"{holds.advice(deployment, hold)}\n"
+            f"Nothing was changed, because the command does not name `{'` and `'.join(unnamed)}`. "
+            f"If counting may resume, pass {_flags_for(hold)}"
+        )
+
+
 def _confirm(text: str, hold: Hold, yes: bool) -> None:
     if yes:
         print(text, file=sys.stderr)
         return
-    question, hint = "Resume counting?", "To confirm without a prompt, pass --yes"
+    question, hint = "Resume counting?", "To confirm without a prompt, pass"
     if not REQUESTED_REASONS.issuperset(hold.reasons):
         question = "Have you raised all counters that are behind your stored numbers?"
-        hint = "If you have raised the counters, confirm without a prompt by passing --yes"
-    if hold.needs_person:
+        hint = "If you have raised the counters, confirm without a prompt by passing"
+    if HoldReason.MANUAL in hold.other_reasons:
         text += "\nThis also ends the operator's hold."
-        hint = "To confirm that, run the command in a terminal"
-    prompt(text, f"{question} [y/N]", ("y", "yes"), hint)
+    prompt(text, f"{question} [y/N]", ("y", "yes"), f"{hint} --yes {_flags_for(hold)}")
+
+
+def _flags_for(hold: Hold) -> str:
+    return " ".join(f"--reason {reason}" for reason in hold.reasons)

@@ -10,7 +10,7 @@ from cli.deployed.backup import bucket_status, has_writable_bucket
 from cli.deployed.holds import Decision
 from cli.deployment import Deployment
 from ha_counter.errors import CommandError
-from service.holds import HoldReason, format_time
+from service.holds import LOSS_REASONS, HoldReason, format_time
 from tools.steps import Steps
 from tools.waiting import wait_for
 
@@ -35,7 +35,7 @@ def is_needed(deployment: Deployment, decision: Decision, bucket: Mapping[str, A
     """Return whether another deployment may be the bucket's writer. `bucket` is the result of `check_resume`."""
     if HoldReason.TAKEOVER in decision.reasons:
         return True
-    is_loss = HoldReason.LOSS in decision.reasons or HoldReason.EMPTY in decision.reasons
+    is_loss = not LOSS_REASONS.isdisjoint(decision.reasons)
     if bucket is None:
         return is_loss and has_writable_bucket(deployment)
     return is_loss and bool(bucket) and not bucket.get("is_writer")

@@ -40,6 +40,9 @@ class HoldReason(StrEnum):
 # The holds that a command asks for. They imply no loss, and also apply with `hold: never`.
 REQUESTED_REASONS = frozenset({HoldReason.RESTORE, HoldReason.MANUAL})
 
+# The holds that a new count epoch begins.
+LOSS_REASONS = frozenset({HoldReason.LOSS, HoldReason.EMPTY})
+
 _CAUSES = {
     HoldReason.LOSS: "increments may have been lost",
     HoldReason.EMPTY: "the deployment began without data, and may have had a count before",
@@ -84,11 +87,6 @@ class Hold:
     def reasons(self) -> tuple[HoldReason, ...]:
         return self.reason, *self.other_reasons
 
-    @property
-    def needs_person(self) -> bool:
-        """Whether an operator's hold coincides with another one, which that operator may not know about."""
-        return HoldReason.MANUAL in self.other_reasons
-
     def describe(self) -> str:
         """Return a sentence, without its period, that says since when and why counting is on hold."""
         causes = ", and because ".join(_CAUSES[reason] for reason in self.reasons)
@@ -98,7 +96,8 @@ class Hold:
         """Return `describe`, and what an operator has to do."""
         if is_rehearsal:
             return f"{self.describe()}. Leave a rehearsal on hold, because it would return duplicates."
-        caution = "First make sure that the operator's hold may end. " if self.needs_person else ""
+        is_also_manual = HoldReason.MANUAL in self.other_reasons
+        caution = "First make sure that the operator's hold may end. " if is_also_manual else ""
         return f"{self.describe()}. {caution}{_REMEDIES[self.reason]}."
 
 
@@ -126,7 +125,7 @@ class Acceptance:
             loss = HoldReason.EMPTY if HoldReason.EMPTY in self.marks else HoldReason.LOSS
             reasons = self.marks & {HoldReason.MANUAL} | {loss}
         else:
-            reasons = self.marks - {HoldReason.LOSS, HoldReason.EMPTY}
+            reasons = self.marks - LOSS_REASONS
         if not reasons:
             return None
         first, *others = (reason for reason in HoldReason if reason in reasons)

@@ -71,12 +71,17 @@ def _call(deployment: Deployment, method: str, query: str = "") -> bytes:
         raise CommandError(f"{str(error).rstrip('.')}. See `{deployment.command('status')}`") from error
 
 
+def advice(deployment: Deployment, hold: Hold) -> str:
+    """Return why counting is on hold, and what to do in this deployment."""
+    is_rehearsal = "OFFSITE_READ_ONLY" in (_replica_variables(deployment) or {})
+    return deployment.complete_commands(hold.advice(is_rehearsal=is_rehearsal))
+
+
 def print_advice(deployment: Deployment) -> None:
     """Say so if counting is known to be on hold, and what to do."""
     with suppress(CommandError):
         if hold := read(deployment).hold:
-            is_rehearsal = "OFFSITE_READ_ONLY" in (_replica_variables(deployment) or {})
-            print(deployment.complete_commands(hold.advice(is_rehearsal=is_rehearsal)), file=sys.stderr)
+            print(advice(deployment, hold), file=sys.stderr)
 
 
 def is_automatic(deployment: Deployment) -> bool:

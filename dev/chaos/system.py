@@ -132,8 +132,8 @@ class System:
             self.ha_counter("raise", f"--file={file}", "--yes")
 
     def resume(self) -> None:
-        """Resume counting, and wait until all replicas count. Raises CommandError."""
-        self.ha_counter("resume", "--yes")
+        """End an operator's hold or the hold after a loss, and wait until all replicas count. Raises CommandError."""
+        self.ha_counter("resume", "--yes", "--reason=manual,loss,empty")
         self.wait_for_receipts()
 
     def ha_counter(self, *arguments: str) -> str:

@@ -7,6 +7,7 @@ import pytest
 from cli.deployed import replicas
 from ha_counter.errors import CommandError
 from ha_counter.kube.objects import named
+from service.holds import HoldReason
 from tests.app.fake_http_server import FakeHttpServer, json_answer
 from tests.cli.deployed.fake_deployment import NAMESPACE
 from tests.cli.deployed.in_memory_replica import COUNT_EPOCH
@@ -19,6 +20,10 @@ def at_prompt(monkeypatch, action):
     """Call `action` while the next prompt waits, and then confirm."""
     answer_questions(monkeypatch, "y")
     monkeypatch.setattr("builtins.input", lambda _: (action(), "y")[1])
+
+
+def resume_for(*reasons):
+    return "resume", "--yes", *(f"--reason={reason}" for reason in reasons)
 
 
 def test_hold_says_how_to_resume(run, replica, capsys):
@@ -87,12 +92,57 @@ def test_operators_hold_needs_no_raise(run, replica, monkeypatch):
     assert ("raised" in questions[0], questions[0].endswith("Resume counting? [y/N] ")) == (False, True)
 
 
-@pytest.mark.parametrize("reason", ["loss", "manual", "restore"])
-def test_resume_needs_terminal_or_yes(run, replica, reason):
+@pytest.mark.parametrize("reason", ["loss", "empty", "bucket", "overlap", "restore", "manual"])
+def test_script_ends_only_the_named_reason(run, replica, capsys, reason):
     replica.put_on_hold(reason)
+    others = [other for other in ("bucket", "overlap", "restore", "manual") if other != reason]
 
     assert (run("resume"), replica.reasons) == (1, [reason])
-    assert (run("resume", "--yes"), replica.reasons) == (0, [])
+    assert capsys.readouterr().err.endswith(f" --yes --reason {reason}\n")
+    assert (run(*resume_for(*others)), replica.reasons) == (1, [reason])
+    assert (run(*resume_for(reason)), replica.reasons) == (0, [])
+
+
+@pytest.mark.parametrize("reason", HoldReason)
+def test_yes_alone_ends_only_an_operators_hold(run, replica, reason):
+    replica.put_on_hold(reason)
+
+    assert (run("resume", "--yes"), replica.reasons) == ((0, []) if reason == "manual" else (1, [reason]))
+
+
+@pytest.mark.parametrize("reason", ["loss", "empty"])
+def test_maintenance_script_accepts_no_loss(run, replica, capsys, reason):
+    run("hold")
+    replica.put_on_hold(reason)  # the loss has taken the operator's mark, too
+    decision = replica.send("GET", "/hold").json()
+
+    assert (run("resume", "--yes"), replica.send("GET", "/hold").json()) == (1, decision)
+    *_, advice, flag = capsys.readouterr().err.splitlines()
+    assert (advice.startswith("error: Counting is on hold"), "#raise-the-counters" in advice) == (True, True)
+    assert flag.endswith(f"pass --reason {reason}")
+
+
+@pytest.mark.parametrize("values", [["loss", "manual"], ["Loss,MANUAL"], [" manual, loss "], ["loss manual", "empty"]])
+def test_script_may_hold_before_a_restore(run, replica, values):
+    run("hold")
+    replica.lose_increments()
+
+    assert (run(*resume_for(*values)), replica.reasons) == (0, [])
+
+
+@pytest.mark.parametrize("value", ["lost", ""])
+def test_unknown_reason_is_refused(run, replica, capsys, value):
+    run("hold")
+
+    assert (run(*resume_for(value)), replica.reasons) == (2, ["manual"])
+    assert f"{value!r} is not one of 'loss', 'empty'" in capsys.readouterr().err
+
+
+def test_named_reason_also_limits_the_prompt(run, replica, monkeypatch):
+    replica.put_on_hold("loss")
+    questions = answer_questions(monkeypatch, "y")
+
+    assert (run("resume", "--reason=manual"), replica.reasons, questions) == (1, ["loss"], [])
 
 
 @pytest.mark.usefixtures("replica")
@@ -101,13 +151,15 @@ def test_resume_without_hold_says_so(run, capsys):
 
 
 @pytest.mark.parametrize("is_loss_first", [True, False])
-def test_only_a_person_ends_two_holds(run, replica, monkeypatch, capsys, is_loss_first):
+def test_prompt_ends_two_holds_and_says_so(run, replica, monkeypatch, capsys, is_loss_first):
     steps = [lambda: run("hold"), replica.lose_increments]
     for step in reversed(steps) if is_loss_first else steps:
         step()
 
-    assert (run("resume", "--yes"), replica.reasons) == (1, ["loss", "manual"])
-    assert f"because {LOSS}, and because {MANUAL}. First make sure" in capsys.readouterr().err
+    assert (run(*resume_for("loss")), replica.reasons) == (1, ["loss", "manual"])
+    error = capsys.readouterr().err
+    assert f"because {LOSS}, and because {MANUAL}. First make sure" in error
+    assert error.endswith("does not name `manual`. If counting may resume, pass --reason loss --reason manual\n")
 
     questions = answer_questions(monkeypatch, "y")
     assert (run("resume"), replica.reasons) == (0, [])
@@ -228,8 +280,9 @@ def test_other_history_refuses_resume(
     backup.overview.side_effect = None if status else OSError
     answer_questions(monkeypatch, "y")
 
-    assert (run("resume"), replica.reasons[:1]) == (1, [reason])
-    assert text in capsys.readouterr().err
+    for words in (["resume"], resume_for(*HoldReason)):
+        assert (run(*words), replica.reasons[:1]) == (1, [reason])
+        assert text in capsys.readouterr().err
 
 
 def test_bucket_is_checked_again_after_prompt(run, replica, bucket, monkeypatch):
@@ -248,7 +301,7 @@ def test_resume_without_takeover_does_not_wait(run, replica, bucket, capsys, rea
     replica.put_on_hold(reason)
     bucket |= status
 
-    assert (run("resume", "--yes"), replica.reasons) == (0, [])
+    assert (run(*resume_for(reason)), replica.reasons) == (0, [])
     assert "over" not in capsys.readouterr().err
 
 
@@ -265,7 +318,7 @@ def test_never_and_rehearsal_need_no_backup_service(run, kube, replica, backup, 
     backup.overview.side_effect = OSError
     replica.put_on_hold("loss")
 
-    assert (run("resume", "--yes"), replica.reasons) == (0, [])
+    assert (run(*resume_for("loss")), replica.reasons) == (0, [])
 
 
 def test_takeover_waits_on_hold(run, replica, bucket, monkeypatch, capsys):
@@ -279,7 +332,7 @@ def test_takeover_waits_on_hold(run, replica, bucket, monkeypatch, capsys):
     monkeypatch.setattr("cli.takeover._TIMEOUT", 600)
     monkeypatch.setattr("cli.takeover.time", Mock(monotonic=lambda: 0, sleep=next_status))
 
-    assert (run("resume", "--yes"), seen, replica.reasons) == (0, [["takeover"]] * 3, [])
+    assert (run(*resume_for("loss")), seen, replica.reasons) == (0, [["takeover"]] * 3, [])
     assert "take the bucket over: done" in capsys.readouterr().err
 
 
@@ -297,10 +350,11 @@ def test_doubt_refuses_only_the_first_resume(run, replica, backup, bucket, capsy
     bucket |= status or {}
     backup.overview.side_effect = None if status else OSError
 
-    assert (run("resume", "--yes"), replica.reasons) == (1, ["overlap"])
+    assert (run(*resume_for("loss", "overlap")), replica.reasons) == (1, ["overlap"])
     error = capsys.readouterr().err
     assert (text in error, "collect the highest numbers and raise the counters again" in error) == (True, True)
-    assert (run("resume", "--yes"), replica.reasons) == (0, [])
+    assert (run(*resume_for("loss")), replica.reasons) == (1, ["overlap"])
+    assert (run(*resume_for("overlap")), replica.reasons) == (0, [])
 
 
 def test_interrupted_takeover_is_checked_again(run, replica, bucket, monkeypatch, capsys):
@@ -308,11 +362,11 @@ def test_interrupted_takeover_is_checked_again(run, replica, bucket, monkeypatch
     with monkeypatch.context() as patch:
         patch.setattr("cli.takeover.bucket_status", Mock(side_effect=[bucket, KeyboardInterrupt]))
         with pytest.raises(KeyboardInterrupt, match="counting stays on hold"):
-            run("resume", "--yes")
+            run(*resume_for("loss"))
     assert replica.reasons == ["takeover"]
     bucket |= WRITER | takeover(counted_until=COUNTED_UNTIL)
 
-    assert (run("resume", "--yes"), replica.reasons) == (1, ["overlap"])
+    assert (run(*resume_for("loss")), replica.reasons) == (1, ["overlap"])
 
 
 def test_refused_takeover_keeps_operators_hold(run, replica, bucket, monkeypatch):
@@ -321,7 +375,7 @@ def test_refused_takeover_keeps_operators_hold(run, replica, bucket, monkeypatch
     bucket |= takeover(counted_until=COUNTED_UNTIL)
     answer_questions(monkeypatch, "y")
 
-    assert (run("resume"), run("resume", "--yes"), replica.reasons) == (1, 1, ["overlap", "manual"])
+    assert (run("resume"), run(*resume_for("overlap")), replica.reasons) == (1, 1, ["overlap", "manual"])
 
 
 def test_prompt_begins_with_other_deployment(run, replica, bucket, monkeypatch):

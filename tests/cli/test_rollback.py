@@ -69,7 +69,7 @@ def test_script_resumes_after_its_rollback(run, replica):
     assert run(*ROLLBACK) == 0
     replica.lose_increments()
 
-    assert (replica.reasons, run("resume", "--yes"), replica.reasons) == (["loss"], 0, [])
+    assert (replica.reasons, run("resume", "--yes", "--reason=loss"), replica.reasons) == (["loss"], 0, [])
 
 
 @pytest.mark.parametrize("reason", ["manual", "loss"])

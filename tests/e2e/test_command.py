@@ -103,7 +103,7 @@ def test_deleted_counter_is_restored_from_an_export(ha_counter, system):
     system.wait_until_healthy()
     assert system.get("/increment/invoices-201").status_code == 503
     assert re.search(r"(?s)increments may have been lost.*invoices-2019 +1,200", ha_counter("resume", exit_code=1))
-    ha_counter("resume", "--yes")
+    ha_counter("resume", "--yes", "--reason=loss")
     system.wait_for_receipts()
     assert increment("invoices-201", 1) == 8
 

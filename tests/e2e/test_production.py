@@ -161,7 +161,7 @@ def test_runbook_raises_counters_after_lost_increments(production, garage, syste
     uploaded = {"orders": 5, "invoices-2025": 120}
     stored = {"orders": 8, "invoices-2025": 120, "invoices-2026": 449}
 
-    production.ha_counter("resume", "--yes")
+    production.ha_counter("resume", "--yes", "--reason=empty")
     for name, total in uploaded.items():
         assert production.increment(f"{name}?by={total}") == total
     wait_for_upload(lambda: json.loads(production.ha_counter("snapshots", "--output=json"))["offsite"])

@@ -271,7 +271,9 @@ def test_new_deployment_gets_count_of_old_one(operator):
     count_in_both_clusters(operator)
     advice = f"`ha-counter restore latest --namespace {NAMESPACE} --context {OLD}`"
     assert advice in operator.run(f"! ha-counter status --context {OLD} --namespace {NAMESPACE}")
-    assert "To merge the two" in operator.run(f"! ha-counter resume --yes --context {OLD} --namespace {NAMESPACE}")
+    assert "To merge the two" in operator.run(
+        f"! ha-counter resume --yes --reason bucket --context {OLD} --namespace {NAMESPACE}"
+    )
 
     operator.merge(keep=NEW, drop=OLD)
 

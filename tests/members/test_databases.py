@@ -254,7 +254,7 @@ def test_no_seat_is_oversold_after_a_loss(shop, database, start_cluster, tmp_pat
             buy("e")
 
         assert operator.raise_all(dict(execute(list_highest)))[0] == 0
-        assert operator.run("resume", "--yes")[0] == 0
+        assert operator.run("resume", "--yes", "--reason=loss")[0] == 0
 
         take_back_all()
         assert [retry(buy, key) for key in "efg"] == [7, 8, None]
@@ -283,7 +283,7 @@ def test_waiting_orders_get_no_duplicate_after_loss(shop, start_cluster, tmp_pat
         with redirect_stdout(io.StringIO()) as highest:
             exec(listing, shop)
         assert operator.run("raise", "--file=-", "--yes", stdin=highest.getvalue())[0] == 0
-        assert operator.run("resume", "--yes")[0] == 0
+        assert operator.run("resume", "--yes", "--reason=loss")[0] == 0
 
         retry(shop["number_orders"])
     assert numbers_of(shop, "tea") == [1, 2, 3, 4]

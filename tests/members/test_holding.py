@@ -143,7 +143,7 @@ def test_resume_refuses_a_count_epoch_not_shown(cluster, start, tmp_path, monkey
 
     assert (code, f"the count epoch is not {shown} any more" in output) == (1, True), output
     assert_refuses(operator, LOSS)
-    assert operator.run("resume", "--yes")[0] == 0
+    assert operator.run("resume", "--yes", "--reason=loss")[0] == 0
     assert operator.increment("") == 1
 
 
@@ -176,7 +176,7 @@ def test_export_leaves_the_hold_behind(cluster, start_backup, tmp_path):
 
     with operator_of_new_replica(cluster) as operator:
         assert_refuses(operator, LOSS)
-        assert operator.run("resume", "--yes")[0] == 0
+        assert operator.run("resume", "--yes", "--reason=loss")[0] == 0
         assert operator.increment("") == 1
 
 

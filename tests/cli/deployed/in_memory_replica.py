@@ -38,7 +38,7 @@ class InMemoryReplica:
 
     def put_on_hold(self, reason):
         """Begin a hold as a loss does, or with this mark."""
-        value = "0 1" if reason == "loss" else f"{COUNT_EPOCH} {COUNT_EPOCH} {reason}"
+        value = {"loss": "0 1", "empty": "0 0 empty"}.get(reason, f"{COUNT_EPOCH} {COUNT_EPOCH} {reason}")
         with self.store.lock:
             self.store.put(keys.RESUMED, value.encode())
             for lease in [*self.store.leases]:

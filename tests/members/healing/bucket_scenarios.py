@@ -115,7 +115,7 @@ def _count_until_hold(since):
 
 def _assert_resume_is_refused():
     with operator_with_backup() as operator:
-        exit_code, output = operator.run("resume", "--yes")
+        exit_code, output = operator.run("resume", "--yes", "--reason=bucket")
         assert (exit_code, "the bucket has another history" in output) == (1, True), output
         assert operator.request("POST", "/increment").status_code == 503
 
@@ -123,7 +123,7 @@ def _assert_resume_is_refused():
 def _resume_and_take_over(deployment):
     wait_until(lambda: deployment.bucket().get("awaits_resume"), "backup waits for the resume")
     with operator_with_backup() as operator:
-        exit_code, output = operator.run("resume", "--yes")
+        exit_code, output = operator.run("resume", "--yes", "--reason=loss")
         assert (exit_code, "take the bucket over: done" in output) == (0, True), output
 
 
@@ -190,20 +190,22 @@ def failover_with_client_left_behind(deployment, rng):
     with _with_bucket(deployment), running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:
         with closing(Load([running], clients=1, interval=0.05, counters=["orders"])) as load:
 
-            def raise_and_resume_in(new):
-                return new.raise_and_resume(orders=max(answer.value for answer in load.history.answers))
+            def raise_and_resume_in(new, reason):
+                highest = max(answer.value for answer in load.history.answers)
+                return new.raise_and_resume(reason=reason, orders=highest)
 
             load.wait_for_progress(3)
             wait_until_uploaded(deployment)
             with second_deployment(deployment.backup_variables) as new:
                 new.assert_awaits_resume()
-                exit_code, output = raise_and_resume_in(new)
+                exit_code, output = raise_and_resume_in(new, "loss")
                 assert (exit_code, "Another deployment is counting" in output) == (1, True), output
                 assert "another deployment has counted after this one's data, until" in output
                 assert load.history.answers[-1].failure == ON_HOLD
                 new.assert_hold(reason=HoldReason.OVERLAP)
 
-                assert raise_and_resume_in(new)[0] == 0
+                assert raise_and_resume_in(new, "loss")[0] == 1
+                assert raise_and_resume_in(new, "overlap")[0] == 0
 
                 values, _ = new.count(orders=1)
         assert values == {"orders": max(answer.value for answer in load.history.answers) + 1}
@@ -216,7 +218,7 @@ def failover_from_idle_deployment(deployment, rng):
         with second_deployment(deployment.backup_variables) as new:
             new.assert_awaits_resume()
             with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:
-                exit_code, output = new.raise_and_resume(orders=10)
+                exit_code, output = new.raise_and_resume(reason="loss", orders=10)
 
                 assert (exit_code, increment(running.replica).failure) == (0, ON_HOLD), output
             assert new.count(orders=1)[0] == {"orders": 11}
@@ -235,8 +237,8 @@ def taken_bucket_and_drop(deployment, rng):
         restore(deployment, RequestKind.SNAPSHOT, snapshot=snapshot, back=True)
         wait_until(lambda: deployment.bucket().get("awaits_resume"), "backup waits for the resume")
         with operator_with_backup() as operator:  # the bucket has increments that the restored data lack
-            assert "another deployment has counted" in operator.run("resume", "--yes")[1]
-            assert operator.run("resume", "--yes")[0] == 0
+            assert "another deployment has counted" in operator.run("resume", "--yes", "--reason=loss")[1]
+            assert operator.run("resume", "--yes", "--reason=overlap")[0] == 0
         _assert_continues_from(deployment, production, is_resumed=True)
 
 

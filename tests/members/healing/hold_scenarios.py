@@ -40,21 +40,21 @@ def losses_with_retrying_clients(deployment, _rng):
         _lose_members(deployment)
 
         with operator_of_new_replica(CLUSTER, PORT=_PORT) as operator:
-            _raise_and_resume(operator, answers, "increments may have been lost")
+            _raise_and_resume(operator, answers, "loss", "increments may have been lost")
             _wait_until_saved(deployment, answers)
             deployment.stop_backup()
             _wait_for_values(answers)
         _lose_members(deployment)
 
         with operator_of_new_replica(CLUSTER, PORT=_PORT) as operator:
-            assert _raise_and_resume(operator, answers, "increments may have been lost") > 0
+            assert _raise_and_resume(operator, answers, "loss", "increments may have been lost") > 0
         deployment.stop_backup()
         shutil.rmtree(deployment.folder / "snapshots")
         _lose_members(deployment)
 
         operator = stack.enter_context(operator_of_new_replica(CLUSTER, PORT=_PORT))
         assert total_of(ENDPOINTS) == 0
-        _raise_and_resume(operator, answers, "began without data")
+        _raise_and_resume(operator, answers, "empty", "began without data")
     owners = {(answer.value, answer.increment) for answer in answered(answers)}
     assert len(owners) == len({value for value, _ in owners}), "a value was returned for several increments"
 
@@ -65,7 +65,7 @@ def _lose_members(deployment):
     wait_until_healthy(deployment)
 
 
-def _raise_and_resume(operator, answers, cause):
+def _raise_and_resume(operator, answers, reason, cause):
     """Check the hold, end it, and check that the count continues. Returns by how much the total was behind."""
     seen, total = len(answers), total_of(ENDPOINTS)
     wait_until(lambda: len(answers) > seen + 20, "the clients have retried")
@@ -75,7 +75,7 @@ def _raise_and_resume(operator, answers, cause):
     highest = max(answer.value for answer in answers)
 
     assert operator.run("raise", "", str(highest), "--yes")[0] == 0
-    assert operator.run("resume", "--yes")[0] == 0
+    assert operator.run("resume", "--yes", f"--reason={reason}")[0] == 0
 
     wait_until(lambda: any(each.value == max(highest, total) + 1 for each in answers), "the count continues")
     _wait_for_values(answers)

@@ -68,11 +68,11 @@ class _Steps:
             resume(running)
             return time.monotonic()
 
-    def raise_and_resume(self, **highest):
+    def raise_and_resume(self, reason, **highest):
         """Run the commands `raise` and `resume --yes`. Returns the exit code and the output of `resume`."""
         with operator_with_backup() as operator:
             assert operator.raise_all(highest)[0] == 0
-            exit_code, output = operator.run("resume", "--yes")
+            exit_code, output = operator.run("resume", "--yes", f"--reason={reason}")
         print(output)
         return exit_code, output
 
