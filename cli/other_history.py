@@ -94,7 +94,7 @@ def check_resume(deployment: Deployment, hold: Hold) -> Mapping[str, Any] | None
         return None
     if not bucket or bucket["read_only"]:
         return {}
-    if bucket["has_other_history"] if bucket["is_readable"] else had_other_history:
+    if bucket["has_other_history"] or (had_other_history and not bucket["is_readable"]):
         unreadable = f" The bucket can't be read now: {bucket['problem'] or 'try again in a few seconds'}."
         raise _unmerged_error(deployment, "" if bucket["is_readable"] else unreadable)
     return bucket

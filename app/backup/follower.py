@@ -58,10 +58,11 @@ class Follower:
         """Return the current count from a quorum read. Raises EtcdError."""
         return read_count(self.etcd)
 
-    def catch_up(self) -> None:
+    def catch_up(self) -> bool:
         """Wait until the journal reaches etcd's current revision, and sync the journal to disk. Raises FAILURES.
 
-        If the watched member does not deliver that revision within `_MAX_LAG` seconds, close the watch.
+        If the watched member does not deliver that revision within `_MAX_LAG` seconds, close the watch, and return
+        False.
         """
         try:
             current = self.read_count()
@@ -78,8 +79,9 @@ class Follower:
             self._problems.end("log")
         elif self._watch is not None:
             self._watch.close()  # a partitioned member sends neither changes nor an error
+        return is_caught_up
 
-    def _run_repeatedly(self, work: Callable[[], None], interval: float) -> None:
+    def _run_repeatedly(self, work: Callable[[], object], interval: float) -> None:
         while not self._stopping.wait(interval):
             try:
                 work()

@@ -137,14 +137,20 @@ def changes_after(folder: Path, cluster: int, revision: int) -> Iterator[tuple[i
 def totals_after(totals: Mapping[str, int | None], revisions: Iterable[tuple[int, Changes]]) -> dict[str, int | None]:
     """Apply the changes to `totals`, and return the result, keyed by counter name. An invalid total is None."""
     result = dict(totals)
+    for name, value in changed_totals(revisions):
+        if value is None:
+            result.pop(name, None)
+        else:
+            result[name] = keys.parse_total(value)
+    return result
+
+
+def changed_totals(revisions: Iterable[tuple[int, Changes]]) -> Iterator[tuple[str, bytes | None]]:
+    """Yield the counter's name and the etcd value for each change of a total. The value is None for a deletion."""
     for _, changes in revisions:
         for encoded_key, value in changes.items():
             if (key := base64.b64decode(encoded_key)).startswith(keys.TOTAL_PREFIX):
-                if value is None:
-                    result.pop(keys.counter_name(key), None)
-                else:
-                    result[keys.counter_name(key)] = keys.parse_total(base64.b64decode(value))
-    return result
+                yield keys.counter_name(key), None if value is None else base64.b64decode(value)
 
 
 @cache

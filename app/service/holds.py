@@ -43,6 +43,9 @@ REQUESTED_REASONS = frozenset({HoldReason.RESTORE, HoldReason.MANUAL})
 # The holds that a new count epoch begins.
 LOSS_REASONS = frozenset({HoldReason.LOSS, HoldReason.EMPTY})
 
+# The holds that `resume` begins. They accept the count epoch, which lets the backup service write to the bucket.
+TAKEOVER_REASONS = frozenset({HoldReason.TAKEOVER, HoldReason.OVERLAP})
+
 _CAUSES = {
     HoldReason.LOSS: "increments may have been lost",
     HoldReason.EMPTY: "the deployment began without data, and may have had a count before",
@@ -124,6 +127,9 @@ class Acceptance:
             # The other marks are about an earlier count epoch. For example, a merge has ended the other history.
             loss = HoldReason.EMPTY if HoldReason.EMPTY in self.marks else HoldReason.LOSS
             reasons = self.marks & {HoldReason.MANUAL} | {loss}
+            # A loss during a takeover leaves it open whether the other deployment has stopped.
+            if self.marks & TAKEOVER_REASONS:
+                reasons |= {HoldReason.OVERLAP}
         else:
             reasons = self.marks - LOSS_REASONS
         if not reasons:

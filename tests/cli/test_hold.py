@@ -5,8 +5,10 @@ from unittest.mock import Mock
 import pytest
 
 from cli.deployed import replicas
+from cli.takeover import _PROBLEM_TIMEOUT, _TIMEOUT
+from ha_counter.config.sizing import START_SECONDS_ANNOTATION, STARTS_PER_RESTORE
 from ha_counter.errors import CommandError
-from ha_counter.kube.objects import named
+from ha_counter.kube.objects import named, stateful_set
 from service.holds import HoldReason
 from tests.app.fake_http_server import FakeHttpServer, json_answer
 from tests.cli.deployed.fake_deployment import NAMESPACE
@@ -244,8 +246,25 @@ OTHER_HISTORY = {"has_other_history": True}
 UNREADABLE = {"is_readable": False, "problem": "the keys are refused"}
 
 
-def takeover(*, is_complete=True, counted_until=None, count_epoch=COUNT_EPOCH):
-    return {"takeover": {"is_complete": is_complete, "counted_until": counted_until, "count_epoch": count_epoch}}
+def takeover(**changes):
+    progress = {"count_epoch": COUNT_EPOCH, "is_complete": True, "counted_until": None, "behind": {}, "behind_count": 0}
+    return {"takeover": progress | changes}
+
+
+def while_waiting(monkeypatch, action):
+    """Give the takeover its real timeouts on a fake clock, and call `action` with the seconds after each poll."""
+    clock = Mock()
+    clock.monotonic.return_value = 0
+
+    def sleep(_):
+        clock.monotonic.return_value += 5
+        action(clock.monotonic())
+
+    clock.sleep = sleep
+    monkeypatch.setattr("cli.takeover.time", clock)
+    monkeypatch.setattr("cli.takeover._TIMEOUT", _TIMEOUT)
+    monkeypatch.setattr("cli.takeover._PROBLEM_TIMEOUT", _PROBLEM_TIMEOUT)
+    return clock
 
 
 @pytest.fixture
@@ -264,6 +283,7 @@ def bucket(kube, backup, monkeypatch):
     ("reason", "status", "text"),
     [
         ("loss", OTHER_HISTORY, "To drop the other history"),
+        ("loss", OTHER_HISTORY | UNREADABLE, "now: the keys are refused"),
         ("bucket", OTHER_HISTORY, "`ha-counter restore latest --context prod"),
         ("bucket", UNREADABLE, "now: the keys are refused"),
         ("bucket", None, "the backup service must answer"),
@@ -321,25 +341,25 @@ def test_never_and_rehearsal_need_no_backup_service(run, kube, replica, backup, 
     assert (run(*resume_for("loss")), replica.reasons) == (0, [])
 
 
-def test_takeover_waits_on_hold(run, replica, bucket, monkeypatch, capsys):
-    replica.put_on_hold("loss")
+@pytest.mark.parametrize("reason", ["loss", "empty"])
+def test_takeover_waits_on_hold(run, replica, bucket, monkeypatch, capsys, reason):
+    replica.put_on_hold(reason)
     seen, statuses = [], [takeover(count_epoch=1), takeover(is_complete=False), takeover()]
 
     def next_status(_):
         seen.append(replica.reasons)
         bucket.update(statuses.pop(0))
 
-    monkeypatch.setattr("cli.takeover._TIMEOUT", 600)
-    monkeypatch.setattr("cli.takeover.time", Mock(monotonic=lambda: 0, sleep=next_status))
+    while_waiting(monkeypatch, next_status)
 
-    assert (run(*resume_for("loss")), seen, replica.reasons) == (0, [["takeover"]] * 3, [])
+    assert (run(*resume_for(reason)), seen, replica.reasons) == (0, [["takeover"]] * 3, [])
     assert "take the bucket over: done" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
     ("status", "text"),
     [
-        (takeover(counted_until=COUNTED_UNTIL), "until at least 2027-01-15 08:01:00 UTC"),
+        (takeover(counted_until=COUNTED_UNTIL), "newest totals are of 2027-01-15 08:01:00 UTC"),
         (takeover(is_complete=False), "can't show whether another deployment has counted: timed out"),
         (UNREADABLE, "can't show whether another deployment has counted: the keys are refused"),
         (None, "can't show whether another deployment has counted: etcd-backup"),
@@ -355,6 +375,64 @@ def test_doubt_refuses_only_the_first_resume(run, replica, backup, bucket, capsy
     assert (text in error, "collect the highest numbers and raise the counters again" in error) == (True, True)
     assert (run(*resume_for("loss")), replica.reasons) == (1, ["overlap"])
     assert (run(*resume_for("overlap")), replica.reasons) == (0, [])
+
+
+@pytest.mark.parametrize("is_complete", [True, False])
+def test_refusal_names_counters_that_are_behind(run, replica, bucket, capsys, is_complete):
+    replica.put_on_hold("loss")
+    behind = {"": 13, "orders": 42_000}
+    bucket |= takeover(is_complete=is_complete, counted_until=COUNTED_UNTIL, behind=behind, behind_count=5)
+
+    assert run(*resume_for("loss")) == 1
+    assert "number yet:\n  (no name)      13\n  orders     42,000\n  and 3 more\nKeep all" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("status", "start_seconds", "seconds"),
+    [({}, 0, 185), ({}, 10, 185 + 10 * STARTS_PER_RESTORE), (UNREADABLE, 10, 35)],
+    ids=["slow", "slow and large", "problem"],
+)
+def test_takeover_gives_up_in_time(run, kube, replica, bucket, monkeypatch, status, start_seconds, seconds):
+    members = kube.get(stateful_set(NAMESPACE))
+    annotations = {START_SECONDS_ANNOTATION: str(start_seconds)}
+    kube.put({**members, "metadata": {**members["metadata"], "annotations": annotations}})
+    replica.put_on_hold("loss")
+    bucket |= status
+    clock = while_waiting(monkeypatch, lambda _: None)
+
+    assert (run(*resume_for("loss")), replica.reasons) == (1, ["overlap"])
+    assert clock.monotonic() == pytest.approx(seconds, abs=5)
+
+
+def test_late_restart_of_backup_is_waited_for(run, replica, backup, bucket, monkeypatch):
+    def restart_late(seconds):
+        backup.overview.side_effect = OSError if 20 <= seconds < 45 else None
+        bucket.update(takeover(is_complete=seconds > 65))
+
+    replica.put_on_hold("loss")
+    while_waiting(monkeypatch, restart_late)
+
+    assert (run(*resume_for("loss")), replica.reasons) == (0, [])
+
+
+def test_loss_during_takeover_needs_another_one(run, replica, bucket, monkeypatch, capsys):
+    replica.put_on_hold("loss")
+    clock = while_waiting(monkeypatch, lambda _: replica.lose_increments())
+
+    assert (run(*resume_for("loss")), clock.monotonic()) == (1, 5)
+    assert "because there was another loss. Counting is on hold" in capsys.readouterr().err
+    assert (run(*resume_for("loss")), replica.reasons) == (1, ["loss", "overlap"])
+
+    bucket |= WRITER | takeover(count_epoch=COUNT_EPOCH + 1, counted_until=COUNTED_UNTIL)
+    assert (run(*resume_for("loss", "overlap")), replica.reasons) == (1, ["overlap"])
+
+
+def test_hold_during_takeover_ends_the_wait(run, replica, bucket, monkeypatch, capsys):
+    replica.put_on_hold("loss")
+    while_waiting(monkeypatch, lambda _: run("hold"))
+
+    assert (run(*resume_for("loss")), replica.reasons) == (1, ["takeover", "manual"])
+    assert "because the hold has changed" in capsys.readouterr().err
 
 
 def test_interrupted_takeover_is_checked_again(run, replica, bucket, monkeypatch, capsys):

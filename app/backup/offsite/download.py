@@ -1,4 +1,4 @@
-"""Downloads from the bucket, for restores and merges.
+"""Downloads from the bucket, for restores, merges and takeovers.
 
 The bucket's newest valid data is stored on the snapshot volume, as a snapshot and a journal file. The controller and
 the members then use these files like any other backup. If the data belongs to another history, only its totals are
@@ -83,6 +83,19 @@ class Downloader:
             stored, totals = self._last_read or (StoredObject("", BEGINNING, 0), {})
         pieces = self._pieces_after(stored.cluster, stored.version)
         return totals_after(totals, self._read_changes(pieces, stored.version.revision) if pieces else ())
+
+    def read_snapshot(
+        self, stored_snapshots: Sequence[StoredSnapshot]
+    ) -> tuple[StoredSnapshot, dict[str, int | None]] | None:
+        """Return the first valid snapshot with its totals, or None if no snapshot is valid. Raises FAILURES."""
+
+        def totals_in(file: Path, scratch: Path, identity: Identity | None) -> dict[str, int | None]:
+            # An export or an upload may run meanwhile, and the memory suffices for only one standalone etcd.
+            with self._write_lock:
+                return import_export.totals_in(file, scratch, identity)
+
+        with self._scratch_file() as file:
+            return self._download_first_valid(stored_snapshots, file, totals_in)
 
     @contextmanager
     def _scratch_file(self) -> Iterator[Path]:

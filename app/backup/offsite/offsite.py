@@ -38,9 +38,9 @@ INTERVAL = 3.0
 # Seconds between checks of the bucket's newest objects, which another deployment may have uploaded.
 CHECK_INTERVAL = 10.0
 
-# Seconds that another deployment needs to stop: until its next check is due, until its thread's next iteration, and
-# for its requests to the bucket and to etcd.
-STOP_TIME = CHECK_INTERVAL + INTERVAL + 5.0
+# Seconds that another deployment needs to stop: until its next check is due, until its thread's next iteration, for
+# one retry of its last upload, and for its requests to the bucket and to etcd.
+STOP_TIME = CHECK_INTERVAL + 2 * INTERVAL + 5.0
 
 # Seconds before a failed snapshot upload is retried. It is long, because snapshots can be large.
 RETRY_INTERVAL = 60.0
@@ -93,6 +93,7 @@ class Offsite:
         self._newest_object: StoredObject | None = None  # `_newest`, or a journal piece from a later epoch
         self._is_readable = False  # whether the last attempt to read the bucket has succeeded
         self._allowed_cluster = 0  # the cluster that may write to the bucket
+        self._last_writer = 0  # the same, but it stays until that cluster's last increments are uploaded
         self._complete_at: datetime | None = None  # when the bucket was last up to date
         self._may_have_count = self._may_have_newer_data = True
 
@@ -125,7 +126,7 @@ class Offsite:
             "read_only": self._is_read_only,
             "awaits_resume": self._awaits_resume,
             "is_writer": bool(self._allowed_cluster),
-            "takeover": self._takeover and self._takeover.status(),
+            "takeover": self._takeover and self._takeover.status,
             "last_epoch": self._newest_object.version.epoch if self._newest_object else 0,
             "may_have_count": self._may_have_count,
             "has_other_history": self._other_history() is not None,
@@ -201,12 +202,11 @@ class Offsite:
         # Record the cluster on the volume before uploading. Otherwise its objects would later be mistaken for another
         # history.
         self._snapshots.add_cluster(current.cluster, current.epoch)
-        self._allowed_cluster = current.cluster
+        self._allowed_cluster = self._last_writer = current.cluster
         return self._upload_snapshot_if_due(current.cluster)
 
     def _check_bucket_or_hold(self, cluster: int) -> None:
         """Call `_check_bucket`. If that finds another history of this stack, put counting on hold."""
-        was_writer = self._allowed_cluster == cluster
         try:
             self._check_bucket()
         except OffsiteError:
@@ -214,15 +214,15 @@ class Offsite:
             if self._holds_after_loss and self._is_readable and self._newest and self._other_history():
                 self._awaits_resume = False  # a resume is refused now
                 hold_for_other_history(self._follower.etcd, cluster)
-                if was_writer:
+                if self._last_writer == cluster:
                     self._upload_last_increments(cluster)
             raise
 
     def _upload_last_increments(self, cluster: int) -> None:
         """Upload what was counted just before the hold. It may be all that the new writer has to learn about."""
-        self._follower.catch_up()
-        if (complete := self._follower.last_complete) and complete.cluster == cluster:
+        if self._follower.catch_up() and (complete := self._follower.last_complete) and complete.cluster == cluster:
             self._upload_backlog(complete)
+            self._last_writer = 0
 
     def _needs_resume(self, current: CountAtRevision) -> bool:
         """Return whether uploads have to wait for an operator, because they could stop another deployment.
@@ -361,11 +361,9 @@ class Offsite:
         return True
 
     def _check_takeover(self, current: CountAtRevision) -> None:
-        takeover = self._takeover
-        if takeover is None or takeover.count_epoch != current.count_epoch:
-            takeover = Takeover(self._bucket, self._follower.etcd, current, STOP_TIME)
-        takeover.check(current, self._newest_object)
-        self._takeover = takeover  # only now, because its status before the first check would mean "no increments"
+        if self._takeover is None or self._takeover.count_epoch != current.count_epoch:
+            self._takeover = Takeover(self._bucket, self._downloader, self._follower.etcd, current, STOP_TIME)
+        self._takeover.check(current, self._newest_object)
 
     def _upload_backlog(self, complete: CountAtRevision) -> None:
         if lines := self._backlog.lines(complete.cluster):

@@ -7,7 +7,7 @@ from counter.protocol.cluster import Cluster
 from counter.protocol.epoch_state import EpochState
 from etcd.acceptance import StoredAcceptance, read_acceptance, replace_acceptance
 from service.epochs import Epoch
-from service.holds import Acceptance, HoldReason
+from service.holds import TAKEOVER_REASONS, Acceptance, HoldReason
 
 
 def read(state: EpochState) -> StoredAcceptance:
@@ -16,8 +16,7 @@ def read(state: EpochState) -> StoredAcceptance:
 
 def hold(state: EpochState, stored: StoredAcceptance, reason: HoldReason = HoldReason.MANUAL) -> StoredAcceptance:
     """Put counting on hold, or add a reason to the hold. When this returns, nothing more is counted."""
-    if reason in (HoldReason.TAKEOVER, HoldReason.OVERLAP):
-        # These steps of `resume` accept the count epoch, which lets the backup service write to the bucket.
+    if reason in TAKEOVER_REASONS:
         marks = stored.value.marks & {HoldReason.MANUAL} | {reason}
         return _decide(state, stored, stored.value.followed_by(state.epoch.count_epoch, marks))
     return _decide(state, stored, stored.value.with_mark(reason))

@@ -185,7 +185,7 @@ class Deployment:
     etcd = last_complete = None
 
     def catch_up(self):
-        """Do nothing, because the simulated bucket has no journal."""
+        return False  # the simulated bucket has no journal
 
     def read_count(self):
         if not self.is_running:

@@ -4,6 +4,7 @@ In scenarios that merge two histories, `orders` is larger in one history, and `i
 """
 
 import json
+import re
 import shutil
 import time
 from contextlib import closing, contextmanager
@@ -200,7 +201,9 @@ def failover_with_client_left_behind(deployment, rng):
                 new.assert_awaits_resume()
                 exit_code, output = raise_and_resume_in(new, "loss")
                 assert (exit_code, "Another deployment is counting" in output) == (1, True), output
-                assert "another deployment has counted after this one's data, until" in output
+                assert re.search(r"has counted after this one's data.*\n.*bucket's totals.*\n  orders  \d", output), (
+                    output
+                )
                 assert load.history.answers[-1].failure == ON_HOLD
                 new.assert_hold(reason=HoldReason.OVERLAP)
 
@@ -222,6 +225,22 @@ def failover_from_idle_deployment(deployment, rng):
 
                 assert (exit_code, increment(running.replica).failure) == (0, ON_HOLD), output
             assert new.count(orders=1)[0] == {"orders": 11}
+
+
+def failover_with_increments_in_snapshot(deployment, rng):
+    """The old deployment counts while its backup service restarts, so only a snapshot has these increments."""
+    with _with_bucket(deployment):
+        _count_and_upload(deployment, orders=10)
+        with second_deployment(deployment.backup_variables) as new:
+            new.assert_awaits_resume()
+            deployment.stop_backup()
+            count_each(orders=3)
+            deployment.start_backup()
+            wait_until_uploaded(deployment)
+
+            exit_code, output = new.raise_and_resume(reason="loss", orders=10)
+
+            assert (exit_code, "\n  orders  13\n" in output) == (1, True), output
 
 
 def taken_bucket_and_drop(deployment, rng):
@@ -540,6 +559,7 @@ def incomplete_bucket(deployment, rng):
 BUCKET_SCENARIOS = (
     failover_with_client_left_behind,
     failover_from_idle_deployment,
+    failover_with_increments_in_snapshot,
     taken_bucket,
     taken_bucket_and_drop,
     taken_bucket_and_restart,
