@@ -99,9 +99,17 @@ class HaCounter(pulumi.ComponentResource):
         if _is_unit_test():
             # Mocks don't intercept the checks' queries. With an empty kubeconfig, the checks find no cluster to query.
             settings = with_setting(settings, "kubeconfig", "{}")
+        # The checks look for objects that the program may create, and every query needs the kubeconfig.
+        settings = with_setting(settings, "kubeconfig", self._after_dependencies(settings["kubeconfig"]))
         outputs = deploy(settings, parent=self)
         self.node_port, self.url, self.namespace = outputs["nodeport"], outputs["url"], outputs["namespace"]
         self.register_outputs({"node_port": self.node_port, "url": self.url, "namespace": self.namespace})
+
+    def _after_dependencies(self, value: pulumi.Input[str]) -> pulumi.Output[str]:
+        """Return the value as an Output that resolves once all that this component depends on is deployed."""
+        # Pulumi registers a resource only after its dependencies and its parent. The future keeps the component itself
+        # out of the Output's dependencies.
+        return pulumi.Output.all(value, self.urn.future()).apply(lambda both: str(both[0]))
 
     def _check_use(self, args: HaCounterArgs) -> None:
         """Raise pulumi.RunError if the stack already has a HaCounter, or if a Kubernetes provider was passed without

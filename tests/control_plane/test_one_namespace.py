@@ -79,8 +79,8 @@ def test_missing_namespace_is_named(make, kubeconfig, team):
     settings = ONE_NAMESPACE | {"context": CONTEXT, "namespace": "mistyped"}
     administrator = {"kubeconfig": str(kubeconfig)}
 
-    for account, ending in ((administrator, "so nothing was changed"), (team, "or your account lacks permission")):
-        message = f"The namespace mistyped does not exist, {ending}"
+    for account, ending in ((administrator, ". Since"), (team, ", or your account lacks permission")):
+        message = f"The namespace mistyped does not exist{ending}"
         assert message in make("up", "b", **settings, **account)
         with pytest.raises(CommandError, match=message):
             run_program({"registry": "localhost:5000"} | settings | account)

@@ -1,5 +1,6 @@
 """Fixtures for tests of the program."""
 
+import pulumi
 import pytest
 
 from tests.infra.configs import DEV, config_run
@@ -18,3 +19,10 @@ def outputs_in_strings_raise():
 def run():
     """The result of running the program for the dev stack."""
     return config_run(DEV)
+
+
+@pytest.fixture
+def warnings(monkeypatch):
+    warnings = []
+    monkeypatch.setattr(pulumi.log, "warn", lambda text, *_: warnings.append(text))
+    return warnings

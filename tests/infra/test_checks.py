@@ -2,7 +2,6 @@
 
 import json
 
-import pulumi
 import pytest
 
 from ha_counter.checks.ownership import OWNER_ANNOTATION
@@ -19,13 +18,6 @@ NODES = [node(f"node{number}") for number in range(3)]
 
 def bound(name):
     return {**claim(name), "spec": {"volumeName": name}}
-
-
-@pytest.fixture
-def warnings(monkeypatch):
-    warnings = []
-    monkeypatch.setattr(pulumi.log, "warn", lambda text, *_: warnings.append(text))
-    return warnings
 
 
 @pytest.fixture

@@ -29,6 +29,6 @@ def describe_missing_namespace(cluster: Cluster, namespace: str) -> str:
             raise
         reason = "does not exist, or your account lacks permission to `get` it"
     return (
-        f"The namespace {namespace} {reason}, so nothing was changed. Since `createNamespace` is false, set "
+        f"The namespace {namespace} {reason}. Since `createNamespace` is false, set "
         "`namespace` to one that you have been given, or ask an administrator to create it"
     )

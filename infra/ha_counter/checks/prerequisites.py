@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 import pulumi
 
 from ha_counter.checks import node_networks, scheduling
+from ha_counter.checks.preview import unless_preview
 from ha_counter.config.settings import Settings
 from ha_counter.kube.cluster import Cluster, Object
 from ha_counter.kube.image_loader import loader_command
@@ -54,13 +55,14 @@ def check_cluster(cluster: Cluster, settings: Settings) -> list[str]:
     scheduling_problems, scheduling_warnings = (
         ([], []) if all_nodes is None else scheduling.check(cluster, settings, all_nodes)
     )
-    # The user's program may create the ServiceAccount, so a preview only warns about it.
-    missing_account = [*_service_account_problems(settings, cluster)]
-    if problems := [
-        *(() if pulumi.runtime.is_dry_run() else missing_account),
+    missing_objects = [
+        *_service_account_problems(settings, cluster),
         *(() if storage_classes is None else _storage_problems(settings, cluster, storage_classes, drivers)),
         *_nfs_problems(settings, nodes, drivers),
         *(() if priority_classes is None else _priority_problems(settings, priority_classes)),
+    ]
+    if problems := [
+        *unless_preview(missing_objects),
         *_delivery_problems(settings),
         *_member_problems(settings, cluster),
         *scheduling_problems,
@@ -68,7 +70,6 @@ def check_cluster(cluster: Cluster, settings: Settings) -> list[str]:
         name = f"context {settings['context']!r}" if settings["context"] else "the cluster"
         raise pulumi.RunError("\n  ".join([f"{name} is not ready for the deployment:", *problems]))
     return [
-        *missing_account,
         *scheduling_warnings,
         *_nfs_client_warnings(settings, cluster, nodes),
         *node_networks.warnings(settings, nodes),

@@ -6,6 +6,7 @@ from functools import partial
 
 from ha_counter.checks import placement
 from ha_counter.checks.platform import node_selector
+from ha_counter.checks.preview import unless_preview
 from ha_counter.checks.volume_access import Volume, volume_of
 from ha_counter.config.node_filter import HOSTNAME, ZONE, Node, NodeFilter, labels_of, member_limits, parse_filter
 from ha_counter.config.settings import Settings
@@ -28,15 +29,15 @@ def check(cluster: Cluster, settings: Settings, nodes: Sequence[Node]) -> tuple[
     """
     usable = node_filter(settings).usable(nodes)
     member_volumes, snapshot_volumes = _volumes(cluster, settings)
-    problems = [*_crowded_volumes(settings, member_volumes, nodes)]
+    missing_nodes: list[str] = []
     warnings: list[str] = []
-    (problems if any(map(_is_in_fixed_cluster, nodes)) else warnings).extend(_too_few_nodes(settings, usable))
-    (warnings if _makes_nodes_on_demand(nodes) or _has_autoscaler(cluster) else problems).extend(
+    (missing_nodes if any(map(_is_in_fixed_cluster, nodes)) else warnings).extend(_too_few_nodes(settings, usable))
+    (warnings if _makes_nodes_on_demand(nodes) or _has_autoscaler(cluster) else missing_nodes).extend(
         [*_no_suitable_nodes(settings, usable), *_excluded_volumes(settings, member_volumes, snapshot_volumes, nodes)]
     )
     if len(usable) < 3 and not warnings:
         warnings.append(f"only {len(usable)} usable node(s): etcd needs three to keep its quorum if a node is lost")
-    return problems, warnings
+    return [*_crowded_volumes(settings, member_volumes, nodes), *unless_preview(missing_nodes)], warnings
 
 
 def _is_in_fixed_cluster(node: Node) -> bool:
