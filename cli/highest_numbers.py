@@ -7,13 +7,15 @@ that could mean two things is an error.
 import csv
 import json
 import re
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from dataclasses import dataclass, field, replace
 
 from etcd import keys
 from ha_counter.errors import CommandError
 
 _WRONG_ENCODING = "the file is not text in one encoding that can be read: save it as CSV, in UTF-8"
+
+_EXPANDED = "a line for each column, as after psql's \\x. Write one line for each counter, such as: orders,449"
 
 # Matches what a list in another encoding leaves, which could pass for a title: a zero byte, or the next file's byte
 # order mark in the middle of a line.
@@ -37,7 +39,10 @@ _FAILED_NUMBER = re.compile(
 
 # Once the table has begun, a line is a header only if it has such a column, or repeats an earlier header.
 _HEADER_WORD = re.compile(r"max|highest|number|total|value", re.IGNORECASE)
-_COLUMN_NAME = re.compile(rf"({_HEADER_WORD.pattern})(\(.*\))?", re.IGNORECASE)
+_MAX_COLUMN = re.compile(r"max(\(.*\))?", re.IGNORECASE)
+
+# Matches `-[ RECORD 1 ]` and `* Record 1`, with which psql begins each record of its expanded output.
+_RECORD_TITLE = re.compile(r"\W*[\[*] \w+ \d")
 
 _RULER_OR_ROW_COUNT = re.compile(r'[-=+|:,;"\s\u2500-\u257f]+|\(\d+ [^\d()]+\)|\d+ rows? (in set|selected)\b.*')
 
@@ -95,7 +100,8 @@ def parse_number(text: str) -> int:
 def parse_file(content: bytes) -> HighestNumbers:
     """Return the largest number of each name. Raises CommandError, which names the first line that is wrong."""
     rows = _read_rows(_decode(content))
-    _reject_expanded_output(rows)
+    if any(_RECORD_TITLE.match(row.text) for row in rows):
+        raise CommandError(f"the list has {_EXPANDED}")
     has_delimiters = any(row.delimiter != " " and _NUMBER.fullmatch(row.cells[-1]) for row in rows)
     highest, headings, is_at_top = HighestNumbers(), set[str](), True
     entries: list[tuple[str, int]] = []
@@ -119,6 +125,7 @@ def parse_file(content: bytes) -> HighestNumbers:
                 highest.by_name[name] = max(number, highest.by_name.get(name, 0))
                 entries.append((name, number))
                 is_at_top = False
+    _reject_expanded_output(rows, headings)
     if not highest.by_name:
         raise CommandError("no line has a counter's name and its highest number, such as: orders,449")
     overall = sum(number for _, number in entries)
@@ -178,27 +185,27 @@ def _without_empty_columns(rows: Sequence[_Row]) -> Sequence[_Row]:
     ]
 
 
-def _reject_expanded_output(rows: Sequence[_Row]) -> None:
-    """Raise CommandError if each column has a line of its own, so that `max | 1449` would pass for a counter.
+def _reject_expanded_output(rows: Sequence[_Row], headings: Set[str]) -> None:
+    """Raise CommandError if a header and its only row may be one record with a line for each column.
 
-    Without `-[ RECORD 1 ]`, one such record differs from a header and a counter only by the place of the word `max`,
-    unless a ruler follows the header.
+    `series,orders` and `last,1449` would then raise the counter `last`. A ruler below the header rules that out.
     """
-    table = [row for row in rows if not _RULER_OR_ROW_COUNT.fullmatch(row.text)]
-    match [row.cells for row in table]:
-        case [_, _] if table[1].line_number > table[0].line_number + 1:  # a ruler is between them
-            is_expanded = False
-        case [[_, name], [column, _]] if _HEADER_WORD.match(column) and not _HEADER_WORD.match(name):
-            # `number_seq` may be a counter as well as a column, so look for a header such as `last_value`, too.
-            is_column = _COLUMN_NAME.fullmatch(column) or (table[1].delimiter == "|" and not _HEADER_WORD.search(name))
-            is_expanded = bool(is_column) and not _FAILED_NUMBER.search(name) and name.lower() not in _NO_NUMBER
-        case _:
-            is_expanded = any(row.text.startswith("-[ ") for row in rows)
-    if is_expanded:
-        raise CommandError(
-            "the list seems to have a line for each column, but must have one for each counter, such as: orders,449. "
-            "In psql, turn \\x off"
-        )
+
+    def is_entry(row: _Row | None) -> bool:
+        return row is not None and row.text not in headings and not _RULER_OR_ROW_COUNT.fullmatch(row.text)
+
+    for header, row, following in zip(rows, rows[1:], [*rows[2:], None], strict=False):
+        is_header = header.text in headings and len(header.filled_columns) == 2 and header.delimiter == row.delimiter
+        if is_header and is_entry(row) and not is_entry(following) and not _is_result_of_max(header, row):
+            raise CommandError(
+                f"lines {header.line_number} and {row.line_number}, {_quote(header.text)} and {_quote(row.text)}: "
+                f"these may be a header and a counter, or {_EXPANDED}. If the first line is a header, delete it"
+            )
+
+
+def _is_result_of_max(header: _Row, row: _Row) -> bool:
+    """Return whether the header is that of the runbook's query, and the row can't be taken for its column."""
+    return bool(_MAX_COLUMN.fullmatch(header.cells[header.filled_columns[1]])) and not _HEADER_WORD.search(row.text)
 
 
 def _is_heading(row: _Row, *, is_at_top: bool, has_delimiters: bool) -> bool:
