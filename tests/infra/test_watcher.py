@@ -1,7 +1,9 @@
 """The warnings that explain why `pulumi up` is waiting. tests/control_plane tests them with a real scheduler."""
 
+import itertools
 import re
 import threading
+from unittest.mock import Mock
 
 import pulumi
 import pytest
@@ -31,7 +33,7 @@ class StuckCluster(InMemoryKube):
         super().__init__()
         self.polls = 0
         self.is_urgent = True
-        self.buckets = []  # the backup service's successive bucket reports. The last one is reused
+        self.buckets = []  # the backup service's successive reports, or None for a timeout. The last one is reused
         self.health = {}  # the replicas' `/healthz`
         self.add("Deployment", "counter-deployment", spec={"replicas": 0})
         self.add("StatefulSet", "etcd", spec=MEMBERS_SPEC)
@@ -51,6 +53,8 @@ class StuckCluster(InMemoryKube):
             return self.health
         if url == f"etcd-backup.{NAMESPACE}:8082/status":
             bucket = self.buckets.pop(0) if self.buckets[1:] else self.buckets[0]
+            if bucket is None:
+                raise CommandError("timed out")
             return {"offsite": {"age": None, "problem": None, "read_only": False, "is_readable": True, **bucket}}
         assert url == f"etcd-controller.{NAMESPACE}:8082/status"
         self.polls += 1
@@ -264,6 +268,23 @@ def test_up_warns_about_bucket_problem(bucket_warnings, problem, ending):
     [warning] = bucket_warnings({"problem": problem})
 
     assert warning.endswith(ending)
+
+
+def test_slow_poll_keeps_last_bucket_problem(bucket_warnings, monkeypatch):
+    monkeypatch.setattr(watcher, "time", Mock(monotonic=itertools.count().__next__))
+    monkeypatch.setattr(watcher, "MIN_PROBLEM_DURATION", 5)
+
+    [warning] = bucket_warnings({"problem": "the keys are refused"}, None)
+
+    assert warning.endswith("the keys are refused")
+
+
+def test_up_says_that_bucket_was_not_checked(bucket_warnings, monkeypatch):
+    messages = []
+    monkeypatch.setattr(pulumi.log, "info", lambda text, *_: messages.append(text))
+
+    assert bucket_warnings(None) == []
+    assert [text.partition(",")[0] for text in messages] == ["The bucket was not checked"]
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ The Kubernetes provider itself only reports that a workload is not ready yet.
 import asyncio
 import re
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import cached_property
 
@@ -75,16 +75,19 @@ async def watch(
         # Pulumi repeats all warnings at its end, and their advice, such as `restore --empty`, may now do harm.
         if await asyncio.to_thread(watcher.have_members_recovered):
             pulumi.log.info("Resolved: all members are ready now. Ignore the warnings about them, and their commands.")
+    status_command = f"ha-counter status {command_flags(address[1], namespace)}"
     if await pulumi.Output.from_input(settings["offsite_url"]).future():
-        with suppress(CommandError):  # the user may lack the permission `services/proxy`
-            if problem := await asyncio.to_thread(watcher.lasting_bucket_problem):
-                pulumi.log.warn(problem)
+        await _warn_if_found("bucket", watcher.lasting_bucket_problem, status_command)
+    await _warn_if_found("hold", watcher.advice_on_hold, status_command)
+
+
+async def _warn_if_found(subject: str, check: Callable[[], str], status_command: str) -> None:
+    """Run a check that queries a pod, and log its problem, or that the pod can't be queried."""
     try:
-        if advice := await asyncio.to_thread(watcher.advice_on_hold):
-            pulumi.log.warn(advice)
-    except CommandError:
-        status_command = f"ha-counter status {command_flags(address[1], namespace)}"
-        pulumi.log.info(f"The hold was not checked, because no replica could be queried. `{status_command}` shows it.")
+        if problem := await asyncio.to_thread(check):
+            pulumi.log.warn(problem)
+    except CommandError:  # a firewall may block the query, or the user may lack the permission `services/proxy`
+        pulumi.log.info(f"The {subject} was not checked, because no pod could be queried. `{status_command}` shows it.")
 
 
 class _Watcher:
@@ -154,7 +157,8 @@ class _Watcher:
         may fail.
         """
         deadline = time.monotonic() + MIN_PROBLEM_DURATION
-        while bucket := self._status_of(Workload.BACKUP).get("offsite"):
+        bucket = self._status_of(Workload.BACKUP).get("offsite")
+        while bucket:
             only_reads = bucket["read_only"] or bucket.get("awaits_resume")
             if not bucket["problem"] and (bucket["is_readable"] if only_reads else bucket["age"] is not None):
                 break
@@ -166,6 +170,8 @@ class _Watcher:
                 )
                 return self._add_context(f"The copy in the bucket is not being updated: {problem}")
             time.sleep(_QUICK_INTERVAL)
+            with suppress(CommandError):  # a slow poll must not hide the last problem
+                bucket = self._status_of(Workload.BACKUP).get("offsite")
         return ""
 
     def advice_on_hold(self) -> str:
