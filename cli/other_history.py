@@ -17,8 +17,7 @@ from tools.steps import Steps
 
 _EFFECT = (
     "Each counter continues from the larger of its two totals, in a new count epoch, even if one history has deleted "
-    "the counter. A retry with an idempotency key that only the other history knows is counted again. What the other "
-    "deployment counts from now on is not merged."
+    "the counter. What the other deployment counts from now on is not merged."
 )
 
 
@@ -58,10 +57,11 @@ def read_totals(deployment: Deployment) -> Totals | None:
         return Totals({}, is_known=False, problem=problem)
 
 
-def confirm_merge(deployment: Deployment, yes: bool) -> None:
+def confirm_merge(deployment: Deployment, lost_keys: str, yes: bool) -> None:
     """List the counters whose totals differ between the two histories, and ask for confirmation.
 
-    Raises CommandError if the bucket can't be read, or if the user declines.
+    `lost_keys` says which idempotency keys this kind of merge loses. Raises CommandError if the bucket can't be read,
+    or if the user declines.
     """
     backup, title = backup_client(deployment.kube, deployment.namespace), "read the totals of both histories"
     with Steps([title]).shown() as steps, steps.step(title):
@@ -70,7 +70,7 @@ def confirm_merge(deployment: Deployment, yes: bool) -> None:
         if not own.is_known:  # while the members wait to start, only the backup service has this history's totals
             with suppress(CommandError):
                 own = Totals(commands.totals_in(backup, "latest"))
-    text = f"{losses.describe_histories(own, other, deployment.location)}\n{_EFFECT}"
+    text = f"{losses.describe_histories(own, other, deployment.location)}\n{_EFFECT} {lost_keys}"
     if yes:
         print(text, file=sys.stderr)
     else:

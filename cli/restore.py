@@ -26,12 +26,20 @@ LATEST = "latest"
 
 _SOURCES = "specify what to restore: latest, a snapshot's name, --file FILE or --empty"
 
+# The idempotency keys that are lost if the count continues from the newest data, and from other data.
+_KEYS_LOST_WITH_LATEST = "A retry with an idempotency key that only the other history knows is counted again."
+_KEYS_LOST_WITH_OTHER_DATA = (
+    "The idempotency keys in the restored data are kept, but only the newest of this deployment's own. A retry with "
+    "any other key is counted again."
+)
+
 # Values of `--count`: roll back to the restored totals, or continue from the newest ones.
 BACK = "back"
 CONTINUE = "continue"
 _EFFECTS = {
     BACK: "The counters are rolled back to the restored totals, and all later increments are lost.",
-    CONTINUE: "The counters keep any higher totals that the replicas, the members or the backup service have.",
+    CONTINUE: "The counters keep any higher totals that the replicas, the members or the backup service have. "
+    + _KEYS_LOST_WITH_OTHER_DATA,
 }
 _BOTH_EFFECTS = "\n".join(f"{name}: {effect}" for name, effect in _EFFECTS.items())
 
@@ -116,7 +124,7 @@ def _confirmed_request(deployment: Deployment, choice: Choice, yes: bool) -> tup
     _warn_about_losses(deployment)
     rollback = _confirm_count(deployment, snapshot, choice, yes)
     if rollback is None and other_history.exists(deployment):
-        other_history.confirm_merge(deployment, yes)
+        other_history.confirm_merge(deployment, _KEYS_LOST_WITH_OTHER_DATA, yes)
     if snapshot is None:
         return ManualRequest("", RequestKind.EMPTY, back=rollback is not None), rollback
     return ManualRequest("", RequestKind.SNAPSHOT, snapshot["name"], back=rollback is not None), rollback
@@ -153,7 +161,7 @@ def _confirm_latest(deployment: Deployment, choice: Choice, yes: bool) -> None:
         raise CommandError("--count back: with latest, the count always continues; name another snapshot")
     _warn_about_losses(deployment)
     if other_history.exists(deployment):
-        other_history.confirm_merge(deployment, yes)
+        other_history.confirm_merge(deployment, _KEYS_LOST_WITH_LATEST, yes)
     elif not yes:
         confirm(
             f"A new epoch of etcd begins in {deployment.location} with the newest data that the members or the backup "

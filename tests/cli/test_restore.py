@@ -86,6 +86,17 @@ def test_merge_names_totals_that_differ(run, kube, capsys, monkeypatch, members_
     assert kube.manual_requests == []
 
 
+@pytest.mark.parametrize(("words", "keeps_own"), [(["latest"], True), (["--file=-", "--count=continue"], False)])
+@pytest.mark.usefixtures("other_history")
+def test_merge_says_which_keys_it_loses(run, capsys, monkeypatch, words, keeps_own):
+    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(b"export")))
+
+    assert run("restore", *words, "--yes") == 0
+    error = capsys.readouterr().err
+    assert ("key that only the other history knows is counted again" in error) == keeps_own
+    assert ("restored data are kept, but only the newest of this deployment's own" in error) != keeps_own
+
+
 @pytest.mark.parametrize(
     ("words", "is_refused"),
     [(["latest"], True), (["--empty", "--count=continue"], True), (["--empty", "--count=back"], False)],
