@@ -140,6 +140,15 @@ class Replica:
         advice = hold.advice(is_rehearsal=self._settings.is_rehearsal) if (hold := self.hold) else ""
         return add_flags(advice, {"--namespace": self._settings.namespace})
 
+    def repair_hint(self, name: str) -> str:
+        """Return the sentence that tells operators how to repair a counter whose total is invalid."""
+        settings, key = self._settings, keys.total_key(name).decode()
+        etcdctl = "kubectl exec etcd-0 -- etcdctl"
+        if settings.log_folder:  # `ha-counter run` has no pods
+            etcdctl = f"etcdctl --endpoints={settings.etcd_endpoints[0].host}:{settings.etcd_endpoints[0].port}"
+        hint = f"etcd's key {key} must be a whole number: run `{etcdctl} put {key} N` to set it to N."
+        return add_flags(hint, {"--namespace": settings.namespace})
+
     @property
     def has_receipt(self) -> bool:
         """Whether this replica has a receipt. Without one, it can't count."""

@@ -44,9 +44,6 @@ _HASH_BYTES = 15
 
 _MAX_DIGITS = 1000  # the longest valid total; by default, Python parses at most 4300 digits
 
-# The command with which an operator runs etcdctl on Kubernetes.
-ETCDCTL_IN_POD = "kubectl exec etcd-0 -- etcdctl"
-
 # The result of an increment whose value is unknown.
 UNKNOWN_RESULT = b"?"
 
@@ -82,12 +79,6 @@ def parse_total(value: bytes) -> int | None:
 def first_number(value: bytes) -> int:
     """Return the number at the beginning of a value, or 0 if there is none."""
     return parse_total(value.lstrip().partition(b" ")[0]) or 0
-
-
-def repair_hint(name: str, etcdctl: str = ETCDCTL_IN_POD) -> str:
-    """Return the sentence that tells operators how to repair a counter whose total is invalid."""
-    key = total_key(name).decode()
-    return f"etcd's key {key} must be a whole number: run `{etcdctl} put {key} N` to set it to N."
 
 
 def epoch_in(value: bytes) -> Epoch:

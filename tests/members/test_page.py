@@ -397,7 +397,7 @@ def test_click_on_invalid_total_shows_the_repair(programs, folder, page, gateway
     try:
         page.driver.get(f"{gateway.url}/#typo")
         page.button().click()
-        wait_for("the reason", lambda: re.search("was refused: .*etcdctl put", page["message"]))
+        wait_for("the reason", lambda: re.search(r"was refused: .*etcdctl --endpoints=\S+ put n/typo", page["message"]))
         assert page.button().text == "Count one"
     finally:
         etcdctl(programs, folder, "put", "n/typo", "12")

@@ -251,8 +251,7 @@ class CountingLoop:
             if increment in results:
                 increment.settle_retry(outcome_from_result(results[increment], increment.by, totals[increment.name]))
             elif (total := outcome.blocking_keys.get(keys.total_key(increment.name))) is not None:
-                hint = keys.repair_hint(increment.name)
-                _log.error("can't increment the counter %r: its total in etcd is %r. %s", increment.name, total, hint)
+                _log.error("can't increment the counter %r: its total in etcd is %r", increment.name, total)
                 increment.settle(IncrementFailure.INVALID_TOTAL)
             else:
                 remaining.append(increment)

@@ -4,13 +4,12 @@ Each message is one problem with its advice, and gets one line on the status pag
 Under `ha-counter run`, which has no pods and no controller, it is the folder with the programs' logs.
 """
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from shlex import quote
 from typing import Any
 
 from counter.status.members import MemberStatus
-from etcd.keys import repair_hint
 from service.certificate_expiry import Deadlines
 
 # Report a problem if the backup journal lags by more than this many seconds. One or two are normal.
@@ -49,9 +48,9 @@ def of_members(members: Sequence[MemberStatus], log_folder: str = "") -> Iterato
         yield f"{names} {verb} catching up: {len(members) - len(not_voting)} of {len(members)} members vote."
 
 
-def of_counters(invalid_totals: Collection[str], etcdctl: str) -> Iterator[str]:
-    """Explain how to repair invalid totals, for at most three counters. `etcdctl` is the command that runs etcdctl."""
-    return (repair_hint(name, etcdctl) for name in sorted(invalid_totals)[:3])
+def of_counters(invalid_totals: Collection[str], repair_hint: Callable[[str], str]) -> Iterator[str]:
+    """Explain how to repair invalid totals, for at most three counters."""
+    return map(repair_hint, sorted(invalid_totals)[:3])
 
 
 def of_room(used_share: float) -> Iterator[str]:

@@ -20,7 +20,6 @@ from counter.settings import Settings
 from counter.status import problems
 from counter.status.history import History
 from counter.status.members import member_statuses
-from etcd.keys import ETCDCTL_IN_POD
 from etcd.member import MemberClient
 from service import web
 from service.advice import add_flags
@@ -83,8 +82,6 @@ class StatusReader:
         certificates = {owner: _result_before(deadline, future) for owner, future in certificate_futures.items()}
         certificates |= {"the controller": _deadlines_in(controller), "the backup service": _deadlines_in(backup)}
         log_folder = self._settings.log_folder
-        endpoint = self._settings.etcd_endpoints[0]
-        etcdctl = f"etcdctl --endpoints={endpoint.host}:{endpoint.port}" if log_folder else ETCDCTL_IN_POD
         hold = self._replica.hold
         troubles = [
             *([hold.advice(is_rehearsal=self._settings.is_rehearsal)] if hold else ()),
@@ -93,7 +90,7 @@ class StatusReader:
                 can_count=self._replica.can_count, has_read_count=totals is not None, log_folder=log_folder
             ),
             *problems.of_members(members, log_folder),
-            *problems.of_counters(self._replica.epoch_state.invalid_totals, etcdctl),
+            *problems.of_counters(self._replica.epoch_state.invalid_totals, self._replica.repair_hint),
             *problems.of_room(self._replica.room.used_share),
             *problems.of_controller(controller),
             *(problems.of_backup(backup) if backup_url else ()),

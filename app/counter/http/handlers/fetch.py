@@ -9,7 +9,6 @@ from counter.http.responses import json_body, respond_with_value, result
 from counter.http.two_step_app import TwoStepResource, Work
 from counter.protocol.queries import total_query
 from counter.replica import Replica
-from etcd.keys import repair_hint
 
 _QUERY = "counter.query"  # a key in the WSGI environment
 
@@ -33,7 +32,7 @@ class Fetch(TwoStepResource):
         totals_by_query = result(work)  # concurrent requests share one read, so pick out this request's part
         total: int | None = totals_by_query[request.env[_QUERY]].get(name, 0)
         if total is None:
-            raise falcon.HTTPServiceUnavailable(description=repair_hint(name))
+            raise falcon.HTTPServiceUnavailable(description=self._replica.repair_hint(name))
         body = json_body(f"count value = {total}", **self._node_and_pod, value=total)
         respond_with_value(request, response, total, body, self._replica.count_epoch)
 

@@ -12,7 +12,6 @@ from counter.metrics import Metrics
 from counter.protocol.commit import OverLimit
 from counter.protocol.inbox import IncrementFailure, IncrementOutcome, PendingIncrement
 from counter.replica import Replica
-from etcd.keys import repair_hint
 from service.holds import Hold
 
 _log = logging.getLogger(__name__)
@@ -48,7 +47,7 @@ class Increment(TwoStepResource):
         outcome: IncrementOutcome = result(work)
         self._record(request.env, work)
         if isinstance(outcome, IncrementFailure):
-            raise _http_error(outcome, work.name, is_etcd_full=self._replica.is_etcd_full)
+            raise _http_error(outcome, work.name, self._replica)
         if isinstance(outcome, OverLimit):
             raise OverLimitError(outcome.total, work)
         if isinstance(outcome, Hold):
@@ -107,8 +106,9 @@ def _on_hold_error(hold: Hold, increment: PendingIncrement) -> falcon.HTTPError:
     return UnknownOutcomeError(falcon.HTTP_503, description=f"{message}, with the same Idempotency-Key.")
 
 
-def _http_error(outcome: IncrementFailure, name: str, *, is_etcd_full: bool) -> falcon.HTTPError:
+def _http_error(outcome: IncrementFailure, name: str, replica: Replica) -> falcon.HTTPError:
     """Return the error that a client gets if its increment has no value."""
+    is_etcd_full = replica.is_etcd_full
     reason = "has no room in its database, and counts nothing until it has" if is_etcd_full else "does not answer"
     match outcome:
         case IncrementFailure.NOT_COUNTED:
@@ -116,7 +116,7 @@ def _http_error(outcome: IncrementFailure, name: str, *, is_etcd_full: bool) -> 
                 description=f"not counted: etcd, which keeps the count, {reason}. Please try again."
             )
         case IncrementFailure.INVALID_TOTAL:
-            return falcon.HTTPServiceUnavailable(description=f"not counted: {repair_hint(name)}")
+            return falcon.HTTPServiceUnavailable(description=f"not counted: {replica.repair_hint(name)}")
         case IncrementFailure.VALUE_LOST:
             return UnknownOutcomeError(
                 falcon.HTTP_409,

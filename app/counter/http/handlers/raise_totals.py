@@ -38,7 +38,7 @@ class RaiseTotals:
                     _log.warning("raised the counter %r to %d", increment.name, total)
                     raised.append(increment.name)
                 case IncrementFailure.INVALID_TOTAL:
-                    failures[increment.name] = keys.repair_hint(increment.name)
+                    failures[increment.name] = self._replica.repair_hint(increment.name)
                 case IncrementFailure.NO_ROOM:
                     failures[increment.name] = "there is no capacity for new counters. See docs/alerts.md#roomfillsup"
                 case IncrementFailure():

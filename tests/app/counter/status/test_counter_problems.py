@@ -2,7 +2,6 @@ import pytest
 
 from counter.status.members import MemberStatus
 from counter.status.problems import of_backup, of_bucket, of_certificates, of_controller, of_counters, of_members
-from etcd.keys import ETCDCTL_IN_POD
 from service.certificate_expiry import Deadlines
 
 VOTER = MemberStatus("etcd-0", ready=True, votes=True, leads=True, revision=7, bytes=9)
@@ -29,18 +28,13 @@ def test_members_without_vote_are_named(members, sentences):
     assert list(of_members(members)) == sentences
 
 
-def test_invalid_total_comes_with_repair_command():
-    [sentence] = of_counters({"orders"}, ETCDCTL_IN_POD)
-    command = "kubectl exec etcd-0 -- etcdctl put n/orders N"
-    assert sentence == f"etcd's key n/orders must be a whole number: run `{command}` to set it to N."
-    assert ["n/a " in sentence for sentence in of_counters("cba", "etcdctl")] == [True, False, False]
+def test_only_three_invalid_totals_are_named():
+    assert [*of_counters("dcba", str.upper)] == ["A", "B", "C"]
 
 
 def test_advice_without_kubernetes_needs_no_pods():
     [member] = of_members([VOTER, MemberStatus("etcd-1"), UNREACHABLE], "/my run")
     assert member.endswith("see `tail '/my run/etcd1.log' '/my run/etcd2.log'`.")
-    [counter] = of_counters({"orders"}, "etcdctl --endpoints=127.0.0.1:2379")
-    assert "run `etcdctl --endpoints=127.0.0.1:2379 put n/orders N`" in counter
 
 
 def test_controller_is_quoted_only_if_urgent():

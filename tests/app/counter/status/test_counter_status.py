@@ -14,7 +14,7 @@ from counter.replica import Replica
 from counter.status import status
 from counter.status.status import StatusReader
 from etcd.endpoints import Endpoint
-from etcd.keys import RESUMED, repair_hint, total_key
+from etcd.keys import RESUMED, total_key
 from service.metrics_port import serve_metrics
 from tests.app.counter.replica_settings import SETTINGS
 from tests.waiting import wait_until
@@ -56,7 +56,7 @@ def test_status_has_replicas_members_controller_and_backup(replica, store, reade
         "hold": None,
         "troubles": [
             MEMBER_DID_NOT_ANSWER,
-            repair_hint("sold").replace(" -- ", f" --namespace {SETTINGS.namespace} -- "),
+            replica.repair_hint("sold"),
             (
                 "Idempotency keys and counters use 90 % of their capacity. At 100 %, requests that add more get 429. "
                 "docs/alerts.md#roomfillsup says how to free capacity, or to add more."

@@ -1,10 +1,13 @@
 from concurrent.futures import Future
+from dataclasses import replace
 from unittest.mock import Mock
 
 import pytest
 
 from etcd import keys
+from etcd.endpoints import Endpoint
 from etcd.errors import EtcdRefusedError
+from tests.app.counter.replica_settings import SETTINGS
 
 
 def test_fetch_returns_total_without_counting(client, replica):
@@ -44,8 +47,14 @@ def test_refusal_by_etcd_is_explained_only_in_log(client, replica, monkeypatch, 
     assert (result.status_code, "secret" in result.text, "secret" in caplog.text) == (503, False, True)
 
 
-def test_invalid_total_returns_503_with_repair_command(client, store):
+@pytest.mark.parametrize("path", ["/fetch/orders", "/increment/orders"])
+@pytest.mark.parametrize(
+    ("log_folder", "etcdctl"),
+    [("", f"kubectl exec etcd-0 --namespace {SETTINGS.namespace} -- etcdctl"), (".run", "etcdctl --endpoints=a:1")],
+)
+def test_invalid_total_returns_503_with_repair_command(client, store, replica, path, log_folder, etcdctl):
+    replica._settings = replace(SETTINGS, log_folder=log_folder, etcd_endpoints=[Endpoint("a", 1)])
     store.put(keys.total_key("orders"), b"1,000")
-    result = client.simulate_get("/fetch/orders")
+    result = client.simulate_get(path)
     assert (result.status_code, result.headers["retry-after"]) == (503, "1")
-    assert "etcdctl put n/orders N`" in result.json["message"]
+    assert f"run `{etcdctl} put n/orders N`" in result.json["message"]
