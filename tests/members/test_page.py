@@ -463,6 +463,17 @@ def test_each_problem_has_its_own_line(page, gateway):
     assert texts(page, "#state code") == ["a <b>"]
 
 
+def test_hold_is_shown_with_limited_token(programs, folder, run, page, gateway):
+    page.driver.get(f"{gateway.url}/#orders")
+    count_epoch = wait_for("the count epoch", lambda: re.fullmatch(r"\d+", page["epoch"]))[0]
+    gateway.token = None
+    wait_for("the prompt", lambda: page.is_shown("login"))
+    page.enter("token", "shop-token")
+    with on_hold(programs, folder, count_epoch):
+        wait_for("the hold", lambda: page["state"].startswith("Counting is on hold since"))
+    wait_for("the end of the hold", lambda: page["state"] == "Limited view")
+
+
 def test_hold_is_shown_and_refuses_click(programs, folder, run, page, gateway):
     reason = "Counting is on hold since 2023-11-14 22:13:20 UTC, because an operator has stopped it."
     page.driver.get(f"{gateway.url}/#stopped")

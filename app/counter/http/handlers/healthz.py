@@ -13,7 +13,7 @@ class Healthz(TwoStepResource):
     """The health check. It fails if etcd has no reachable quorum, or if the replica is stopping. It needs no token.
 
     It succeeds on hold, so that clients still reach the replica, and learn why nothing is counted. The body then has
-    the field `hold`, from which `pulumi up` takes its warning.
+    the field `hold`, from which `pulumi up` and the status page take their warnings.
     """
 
     def __init__(

@@ -211,7 +211,12 @@ function showList() {
 // The system status
 
 // `problems` is null until the first response. Until then, `readAt` is the time at which the page was loaded.
-const system = { problems: null, readAt: Date.now(), hasFailed: false };
+const system = { problems: null, readAt: Date.now(), hasFailed: false, hold: null };
+
+// Reads the advice on a hold for a token that may not read `/status`. `/healthz` needs no token.
+async function readHold() {
+  system.hold = (await getJson("healthz").catch(() => null))?.hold;
+}
 
 function showStatus({ troubles, rates, pod, node, replicas, members, backup, epoch, controller }) {
   document.body.classList.remove("limited");
@@ -252,7 +257,7 @@ function showRefusal() {
   $("login").hidden = false;
   if (wasHidden) $("token").focus();
   setText("refusal", unauthorized?.message ?? `${readRefusal()?.message ?? ""} ${limitText}`.trim());
-  system.problems = [];
+  system.problems = system.hold && !unauthorized ? [system.hold] : [];
 }
 
 function showState() {
@@ -319,6 +324,7 @@ async function poll() {
       if (status) showStatus(status);
       Object.assign(system, { readAt: Date.now(), hasFailed: false });
       // Don't wait for these reads. They need etcd's quorum, and the status would get old meanwhile.
+      if (!status) readHold().then(show);
       readListIfDue(list);
       readTotal(counter, status).then(show);
     } catch {
