@@ -6,6 +6,7 @@ import re
 import secrets
 import sqlite3
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
@@ -138,14 +139,18 @@ def production(system, stranger, garage, tmp_path):
 
 
 def test_production_steps_work_as_printed(production, garage, stranger):
-    print(status := production.run_at_terminal(f"! {command_in('5. Deploy')}"))
-    assert (status.startswith("Counting is on hold since"), "\nBucket " in status) == (True, True)
-    commands = script(*blocks(PAGE, "7. Continue your old counts"))
-    assert "\nAll is well\n" in production.run_at_terminal(f"set -e; {commands}")
-    production.run_at_terminal(command_in("8. Keep the state, and rehearse the recovery"))
-    assert production.totals() == {"orders": 41999, "recovery-check": 7}
-    [checks] = blocks(PAGE, "9. Let clients in")
+    _, take_over = blocks(PAGE, "5. Deploy")
+    print(output := production.run_at_terminal(f"{script(take_over)}\n[ $? = 1 ]"))
+    assert re.search(r"(?ms)counting has resumed.*^Counting is on hold since.*^Bucket +newest copy \d+ s old$", output)
+    production.run_at_terminal(command_in("7. Keep the state, and rehearse the recovery"))
+    [checks] = blocks(PAGE, "8. Check the tokens")
     assert production.curl_from(stranger, script(checks, URL=URL)).split() == re.findall(r"(?m)^\d+$", checks)
+    assert production.post("orders", production.token, "too-early")[0] == 503
+    started_at = time.monotonic()
+    output = production.run_at_terminal(f"set -e; {script(*blocks(PAGE, '9. Switch over'))}")
+    print(f"the last step takes {time.monotonic() - started_at:.1f} s")
+    assert ("\nAll is well\n" in output, "take the bucket over" in output) == (True, False)
+    assert production.totals() == {"orders": 41999, "recovery-check": 7}
 
     refused = [("orders", production.token), ("tickets", production.token), ("orders", WRONG_TOKEN)]
     assert [production.post(*request)[0] for request in refused] == [400, 403, 401]
