@@ -238,11 +238,11 @@ def test_no_seat_is_oversold_after_a_loss(shop, database, start_cluster, tmp_pat
 
     def take_back_all():
         for key, count in returns.items():
-            execute(store_return, count, key)
+            execute(store_return, count, key, count)
 
     with hold_after_loss(start_cluster(), tmp_path) as (operator, lose):
         recipe = run_example("Sell 500 tickets", operator.url)
-        execute(store_sale, str(recipe["key"]), 1, 1)
+        execute(store_sale, recipe["key"], 1, 1)
         recipe["TICKETS"], returns = 5, {"b": 1}
         assert [retry(buy, "a", 2), retry(buy, "b", 2), retry(buy, "c")] == [3, 5, None]
         take_back_all()
@@ -259,8 +259,11 @@ def test_no_seat_is_oversold_after_a_loss(shop, database, start_cluster, tmp_pat
         take_back_all()
         assert [retry(buy, key) for key in "efg"] == [7, 8, None]
     assert execute("SELECT sum(bought - returned) FROM sales") == [(5,)]
+    for key, count in [(recipe["key"], 1), ("a", 2), ("a", 1)]:  # the last one is a late retry
+        execute(store_return, count, key, count)
+    assert execute("SELECT sum(bought - returned) FROM sales") == [(3,)]
     with pytest.raises(database.driver.DatabaseError, match=r"(?i)constraint"):
-        execute(store_return, 2, "d")
+        execute(store_return, 2, "d", 2)
 
 
 @pytest.mark.usefixtures("programs_on_path")
