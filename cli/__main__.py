@@ -138,7 +138,7 @@ def main() -> None:
       ha-counter delete invoices-2019
 
     \b
-    For shell completion, add this to ~/.bashrc:
+    For completion in bash 4.4 or later, add this to ~/.bashrc:
       eval "$(_HA_COUNTER_COMPLETE=bash_source ha-counter)"
     """
 

@@ -251,7 +251,7 @@ class CountingLoop:
             if increment in results:
                 increment.settle_retry(outcome_from_result(results[increment], increment.by, totals[increment.name]))
             elif (total := outcome.blocking_keys.get(keys.total_key(increment.name))) is not None:
-                _log.error("can't increment the counter %r: its total in etcd is %r", increment.name, total)
+                _log.error("can't increment %r: its total in etcd is %r. /status has the remedy", increment.name, total)
                 increment.settle(IncrementFailure.INVALID_TOTAL)
             else:
                 remaining.append(increment)

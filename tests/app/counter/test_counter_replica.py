@@ -357,7 +357,7 @@ def test_invalid_total_stops_only_its_own_counter(start, store, caplog, total):
         increments = [replica.increment(name) for name in "abab"]
     outcomes = [increment.result() for increment in increments]
     assert outcomes == [IncrementFailure.INVALID_TOTAL, 1, IncrementFailure.INVALID_TOTAL, 2]
-    assert f"can't increment the counter 'a': its total in etcd is {total!r}" in caplog.text
+    assert f"can't increment 'a': its total in etcd is {total!r}" in caplog.text
     wait_until(lambda: replica.epoch_state.invalid_totals == {"a"})
     store.put(total_key("a"), b"1000")
     assert value_of(replica.increment("a")) == 1001
