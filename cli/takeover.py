@@ -92,7 +92,7 @@ def _wait(deployment: Deployment, decision: Decision) -> str:
     title, started_at = "take the bucket over", time.monotonic()
     timeout = _TIMEOUT + restore_seconds(deployment.kube.get(stateful_set(deployment.namespace)))
     progress: Mapping[str, Any] = {}
-    worked_at = started_at
+    healthy_at = started_at  # when the backup service last answered without a problem
     with Steps([title]).shown() as steps, steps.step(title) as report:
         while True:
             try:
@@ -104,8 +104,8 @@ def _wait(deployment: Deployment, decision: Decision) -> str:
                 break
             _require_unchanged(deployment, decision)
             now = time.monotonic()
-            worked_at = worked_at if problem else now
-            if now - started_at > timeout or now - worked_at > _PROBLEM_TIMEOUT:
+            healthy_at = healthy_at if problem else now
+            if now - started_at > timeout or now - healthy_at > _PROBLEM_TIMEOUT:
                 reason = (problem or "timed out").rstrip(".")
                 return (
                     f"the bucket can't show whether another deployment has counted: {reason}.{_list_behind(progress)}"
@@ -121,7 +121,7 @@ def _wait(deployment: Deployment, decision: Decision) -> str:
 
 
 def _require_unchanged(deployment: Deployment, decision: Decision) -> None:
-    """Raise CommandError if the decision is known to be out of date, so that its takeover can't end the hold."""
+    """Raise CommandError if the hold or the count epoch has changed. Do nothing if no replica answers."""
     try:
         current = holds.read(deployment)
     except CommandError:

@@ -93,7 +93,7 @@ class Offsite:
         self._newest_object: StoredObject | None = None  # `_newest`, or a journal piece from a later epoch
         self._is_readable = False  # whether the last attempt to read the bucket has succeeded
         self._allowed_cluster = 0  # the cluster that may write to the bucket
-        self._last_writer = 0  # the same, but it stays until that cluster's last increments are uploaded
+        self._last_writer = 0  # the cluster that last wrote to the bucket, until its last increments are uploaded
         self._complete_at: datetime | None = None  # when the bucket was last up to date
         self._may_have_count = self._may_have_newer_data = True
 

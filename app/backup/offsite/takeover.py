@@ -108,6 +108,7 @@ class Takeover:
         self._waiting_since = math.inf  # start over, because a large upload delays the other deployment's check
 
     def _forget_reached_totals(self) -> None:
+        """Keep only the counters whose total in the bucket is higher than in etcd."""
         if not self._behind:
             return
         for name, total in read_totals(self._etcd, revision=0):
