@@ -199,6 +199,7 @@ def failover_with_client_left_behind(deployment, rng):
             wait_until_uploaded(deployment)
             with second_deployment(deployment.backup_variables) as new:
                 new.assert_awaits_resume()
+                new.wait_for_other_increments()  # `resume` can't warn of them earlier
                 exit_code, output = raise_and_resume_in(new, "loss")
                 assert (exit_code, "Another deployment is counting" in output) == (1, True), output
                 assert re.search(r"has counted after this one's data.*\n.*bucket's totals.*\n  orders  \d", output), (

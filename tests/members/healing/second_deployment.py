@@ -61,6 +61,14 @@ class _Steps:
         assert math.isnan(samples["backup_offsite_age_seconds"].value)
         assert samples["backup_offsite_problem"].labels == {"reason": "none"}
 
+    def wait_for_other_increments(self):
+        """Wait until the backup service has found increments in the bucket that came after this deployment's data."""
+
+        def counted_until():
+            return (self._deployment.bucket().get("takeover") or {}).get("counted_until")
+
+        wait_until(counted_until, "backup finds the other deployment's increments")
+
     def resume(self):
         """Check that counting is on hold after a loss, and resume it. Returns the `time.monotonic` of the resume."""
         with running_replicas(ENDPOINTS, count=1, timeout=TIMEOUT) as [running]:
