@@ -10,7 +10,7 @@ ARG ETCD_IMAGE=gcr.io/etcd-development/etcd:v3.7.5
 
 # The release version, as in pyproject.toml. Each image uses it in its last step, so that a version bump rebuilds no
 # layers.
-ARG RELEASE=3.1.0
+ARG RELEASE=4.0.0
 
 # Dependencies of the programs that talk to etcd. They are installed before the code is copied, so that a code change
 # doesn't reinstall them.

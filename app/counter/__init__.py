@@ -3,4 +3,4 @@
 Code that is shared with other programs is in the packages `service` and `etcd`.
 """
 
-__version__ = "3.1.0"  # must match pyproject.toml, which is not copied into the images
+__version__ = "4.0.0"  # must match pyproject.toml, which is not copied into the images
