@@ -15,7 +15,8 @@ from ha_counter.errors import CommandError
 
 _WRONG_ENCODING = "the file is not text in one encoding that can be read: save it as CSV, in UTF-8"
 
-_EXPANDED = "a line for each column, as after psql's \\x. Write one line for each counter, such as: orders,449"
+_EXPANDED_OUTPUT = "a line for each column, as after psql's \\x"
+_RIGHT_FORMAT = "Write one line for each counter, such as: orders,449"
 
 # Matches what a list in another encoding leaves, which could pass for a title: a zero byte, or the next file's byte
 # order mark in the middle of a line.
@@ -101,7 +102,7 @@ def parse_file(content: bytes) -> HighestNumbers:
     """Return the largest number of each name. Raises CommandError, which names the first line that is wrong."""
     rows = _read_rows(_decode(content))
     if any(_RECORD_TITLE.match(row.text) for row in rows):
-        raise CommandError(f"the list has {_EXPANDED}")
+        raise CommandError(f"the list has {_EXPANDED_OUTPUT}. {_RIGHT_FORMAT}")
     has_delimiters = any(row.delimiter != " " and _NUMBER.fullmatch(row.cells[-1]) for row in rows)
     highest, headings, is_at_top = HighestNumbers(), set[str](), True
     entries: list[tuple[str, int]] = []
@@ -125,7 +126,7 @@ def parse_file(content: bytes) -> HighestNumbers:
                 highest.by_name[name] = max(number, highest.by_name.get(name, 0))
                 entries.append((name, number))
                 is_at_top = False
-    _reject_expanded_output(rows, headings)
+    _reject_ambiguous_header(rows, headings)
     if not highest.by_name:
         raise CommandError("no line has a counter's name and its highest number, such as: orders,449")
     overall = sum(number for _, number in entries)
@@ -185,7 +186,7 @@ def _without_empty_columns(rows: Sequence[_Row]) -> Sequence[_Row]:
     ]
 
 
-def _reject_expanded_output(rows: Sequence[_Row], headings: Set[str]) -> None:
+def _reject_ambiguous_header(rows: Sequence[_Row], headings: Set[str]) -> None:
     """Raise CommandError if a header and its only row may be one record with a line for each column.
 
     `series,orders` and `last,1449` would then raise the counter `last`. A ruler below the header rules that out.
@@ -199,7 +200,8 @@ def _reject_expanded_output(rows: Sequence[_Row], headings: Set[str]) -> None:
         if is_header and is_entry(row) and not is_entry(following) and not _is_result_of_max(header, row):
             raise CommandError(
                 f"lines {header.line_number} and {row.line_number}, {_quote(header.text)} and {_quote(row.text)}: "
-                f"these may be a header and a counter, or {_EXPANDED}. If the first line is a header, delete it"
+                f"these may be a header and a counter, or {_EXPANDED_OUTPUT}. {_RIGHT_FORMAT}. "
+                "If the first line is a header, delete it"
             )
 
 

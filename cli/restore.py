@@ -26,7 +26,7 @@ LATEST = "latest"
 
 _SOURCES = "specify what to restore: latest, a snapshot's name, --file FILE or --empty"
 
-# The idempotency keys that are lost if the count continues from the newest data, and from other data.
+# Warnings about lost idempotency keys, for `restore latest`, and for a restore of any other data.
 _KEYS_LOST_WITH_LATEST = "A retry with an idempotency key that only the other history knows is counted again."
 _KEYS_LOST_WITH_OTHER_DATA = (
     "The idempotency keys in the restored data are kept, but only the newest of this deployment's own. A retry with "

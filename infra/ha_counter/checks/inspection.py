@@ -14,7 +14,7 @@ from ha_counter.checks.neighbors import describe_foreign_objects
 from ha_counter.checks.ownership import UNKNOWN_OWNER, describe_conflict, find_owner, own_name
 from ha_counter.checks.permissions import describe_missing_namespace, describe_missing_permission
 from ha_counter.checks.prerequisites import check_cluster
-from ha_counter.checks.preview import unless_preview
+from ha_counter.checks.preview import blocking_problems
 from ha_counter.config.keys import KEYS
 from ha_counter.config.settings import Settings, config_key
 from ha_counter.config.sizing import sizing_warnings
@@ -106,7 +106,7 @@ def warn_about_placement(settings: Settings) -> None:
 def _check_permissions(cluster: Cluster, settings: Settings) -> tuple[str, ...]:
     """Return the problems that block a new stack. Raises pulumi.RunError if a required namespace is missing."""
     if not settings["create_namespace"]:
-        if (problem := describe_missing_namespace(cluster, settings["namespace"])) and unless_preview([problem]):
+        if (problem := describe_missing_namespace(cluster, settings["namespace"])) and blocking_problems([problem]):
             raise pulumi.RunError(problem)
     elif problem := describe_missing_permission(cluster, settings["namespace"]):
         # A live stack gets only this warning, because neither its preview nor most updates change the namespace.

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 import pulumi
 
 from ha_counter.checks import node_networks, scheduling
-from ha_counter.checks.preview import unless_preview
+from ha_counter.checks.preview import blocking_problems
 from ha_counter.config.settings import Settings
 from ha_counter.kube.cluster import Cluster, Object
 from ha_counter.kube.image_loader import loader_command
@@ -62,7 +62,7 @@ def check_cluster(cluster: Cluster, settings: Settings) -> list[str]:
         *(() if priority_classes is None else _priority_problems(settings, priority_classes)),
     ]
     if problems := [
-        *unless_preview(missing_objects),
+        *blocking_problems(missing_objects),
         *_delivery_problems(settings),
         *_member_problems(settings, cluster),
         *scheduling_problems,

@@ -5,8 +5,11 @@ from collections.abc import Sequence
 import pulumi
 
 
-def unless_preview(problems: Sequence[str]) -> Sequence[str]:
-    """Return problems that the user's program may solve by creating objects. In a preview, only warn about them."""
+def blocking_problems(problems: Sequence[str]) -> Sequence[str]:
+    """Return those of the problems that block this run.
+
+    In a preview, none does, because the user's program may create the missing objects. Each gets a warning instead.
+    """
     if not pulumi.runtime.is_dry_run():
         return problems
     for problem in problems:

@@ -6,7 +6,7 @@ from functools import partial
 
 from ha_counter.checks import placement
 from ha_counter.checks.platform import node_selector
-from ha_counter.checks.preview import unless_preview
+from ha_counter.checks.preview import blocking_problems
 from ha_counter.checks.volume_access import Volume, volume_of
 from ha_counter.config.node_filter import HOSTNAME, ZONE, Node, NodeFilter, labels_of, member_limits, parse_filter
 from ha_counter.config.settings import Settings
@@ -37,7 +37,7 @@ def check(cluster: Cluster, settings: Settings, nodes: Sequence[Node]) -> tuple[
     )
     if len(usable) < 3 and not warnings:
         warnings.append(f"only {len(usable)} usable node(s): etcd needs three to keep its quorum if a node is lost")
-    return [*_crowded_volumes(settings, member_volumes, nodes), *unless_preview(missing_nodes)], warnings
+    return [*_crowded_volumes(settings, member_volumes, nodes), *blocking_problems(missing_nodes)], warnings
 
 
 def _is_in_fixed_cluster(node: Node) -> bool:
